@@ -7,6 +7,7 @@ import type { EngineKind } from "./engine/index.ts";
 import { reliableNetwork } from "./network/index.ts";
 import type { SimHost, Sizes } from "./node/index.ts";
 import { Recovery } from "./recovery.ts";
+import type { RunOptions } from "./run-options.ts";
 import type { Program } from "./transactions/index.ts";
 import { ProgramRunner } from "./workload/program-runner.ts";
 import { Violation, type World } from "./world/index.ts";
@@ -40,6 +41,17 @@ export const RECOVERS = "the cluster recovers after the faults";
 /** Consecutive seeds, from 1 on, get the situations in turn. */
 export const situationOf = <Situation>({ seed }: World, situations: readonly Situation[]): Situation =>
   situations.at(Number(seed % BigInt(situations.length)) - 1) as Situation;
+
+/** Returns the situation that the options name, if they name one. */
+export function namedSituation<Situation>(
+  { situation, profile }: RunOptions,
+  situations: readonly Situation[],
+  nameOf: (situation: Situation) => string,
+): Situation | undefined {
+  const found = situations.find((one) => nameOf(one) === situation);
+  if (found !== undefined || situation === undefined) return found;
+  throw new RangeError(`The profile "${profile}" has no situation "${situation}".`);
+}
 
 export const drawEngine = ({ random }: World): EngineKind =>
   random.stream("engine").chance(0.3) ? "leveldb" : "memory";

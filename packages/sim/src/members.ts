@@ -13,6 +13,7 @@ import {
 } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import { Operator, RETRY_MS } from "./operator.ts";
+import type { ProfileKind } from "./profiles.ts";
 import { RivalOperators } from "./rival-operators.ts";
 import type { Random, World } from "./world/index.ts";
 
@@ -59,9 +60,17 @@ export class Members {
   /** The number of replicas that the operator wants. It always returns to `COPIES`. */
   #copies = COPIES;
   readonly #heals: boolean;
+  readonly #corrupts: ProfileKind["corruptsMember"];
 
   /** With `hasRivals`, other operators change the membership concurrently. */
-  constructor(world: World, hosts: readonly SimHost[], spares: readonly SimHost[], hasRivals: boolean) {
+  constructor(
+    world: World,
+    hosts: readonly SimHost[],
+    spares: readonly SimHost[],
+    hasRivals: boolean,
+    corrupts?: ProfileKind["corruptsMember"],
+  ) {
+    this.#corrupts = corrupts;
     this.#world = world;
     this.#random = world.random.stream("members");
     this.#members = new Set(hosts);
@@ -88,8 +97,8 @@ export class Members {
     // The competing operators need one more host to drain a node.
     if (rivals !== undefined) this.#addHost(() => rivals.start());
     const random = this.#world.random.stream("damage of members");
-    const corruptsEarly = random.chance(0.3);
-    const joinsFirst = !corruptsEarly && rivals === undefined && random.chance(0.4);
+    const corruptsEarly = this.#corrupts === undefined ? random.chance(0.3) : this.#corrupts === "before a join";
+    const joinsFirst = !corruptsEarly && rivals === undefined && (this.#corrupts !== undefined || random.chance(0.4));
     if (!corruptsEarly && !joinsFirst) {
       if (rivals === undefined && random.chance(0.5)) this.#addHost(() => this.#varyReplicaCount(random));
       return;

@@ -8,7 +8,7 @@ import { firstLevelOf, groupId, index, META_GROUP } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
 import { comparisonOf, isRemoved, NEW_DIRECTORY, replaceAfter, requestCheck } from "sherd/core/replication/cluster";
 import type { Replica } from "sherd/core/replication/replica";
-import { Harness, KIB, NO_COMPARISON, type Setup } from "./harness.ts";
+import { Harness, KIB, NO_COMPARISON, namedSituation, type Setup } from "./harness.ts";
 import { reliableNetwork } from "./network/index.ts";
 import { NO_CHECKS, type SimHost } from "./node/index.ts";
 import type { DriverOptions } from "./run-options.ts";
@@ -62,7 +62,9 @@ export const OLD_COPY_SITUATIONS: readonly Situation[] = [
 
 /** Returns the number of operations. */
 export function playOldCopy(world: World, options: DriverOptions): number {
-  const situation = OLD_COPY_SITUATIONS[Number(options.seed % BigInt(OLD_COPY_SITUATIONS.length))] as Situation;
+  const situation =
+    namedSituation(options, OLD_COPY_SITUATIONS, ({ what }) => what) ??
+    (OLD_COPY_SITUATIONS[Number(options.seed % BigInt(OLD_COPY_SITUATIONS.length))] as Situation);
   const run = new OldCopyRun(world, options, situation);
   situation.play(run);
   return run.cluster.recorder.operations;

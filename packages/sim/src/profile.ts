@@ -31,6 +31,7 @@ export interface Profile {
   readonly members: boolean;
   /** Several operators change the membership concurrently. */
   readonly rivals: boolean;
+  readonly corruptsMember: ProfileKind["corruptsMember"];
   /** The minimum duration of the workload and the faults, regardless of the number of commands sent. */
   readonly faultsMsMin: number;
   readonly sizes: Sizes;
@@ -195,10 +196,13 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
     isFaultFree,
     members,
     rivals: kind.rivals === true,
+    corruptsMember: kind.corruptsMember,
     faultsMsMin: kind.compacting === true ? COMPACTING_MS : 0,
     sizes: {
       ...drawSizes(random, compacting),
-      ...(limits.chance(0.4) ? drawTinyLimits(limits, isFaultFree) : { paging: drawPaging(random.stream("paging")) }),
+      ...(limits.chance(kind.tinyLimits ?? 0.4)
+        ? drawTinyLimits(limits, isFaultFree)
+        : { paging: drawPaging(random.stream("paging")) }),
       ...(kind.pubsub === 1 && random.stream("deliveries").chance(0.6) && { admission: SLICED_DELIVERIES }),
       ...(hasParts && { largeRequests: drawLargeRequests(parts) }),
       ...(retryingClients > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),

@@ -29,6 +29,10 @@ export interface ProfileKind {
   readonly members?: number;
   /** In runs with membership changes, several operators make changes concurrently. */
   readonly rivals?: true;
+  /** In runs with membership changes, a disk loses rows at this point. By default, the seed decides whether and when. */
+  readonly corruptsMember?: "before a join" | "after a join";
+  /** The share of runs with tiny limits for commands, sessions and time slices. Defaults to 0.4. */
+  readonly tinyLimits?: number;
   /** The targeted fault kinds, each with the probability that a run enables it. */
   readonly targeted?: Readonly<Record<string, number>>;
   /** Clients write so much and for so long that a node needs a snapshot after a few seconds of downtime. */

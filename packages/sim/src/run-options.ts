@@ -1,7 +1,12 @@
 import type { EngineKind } from "./engine/index.ts";
 import type { ScenarioName } from "./lost-quorum/index.ts";
 import type { Sabotage } from "./node/index.ts";
+import type { ProfileKind } from "./profiles.ts";
 import type { WorkloadNames } from "./workload/index.ts";
+import type { World } from "./world/index.ts";
+
+/** A scripted scenario. It throws a `Violation` if an invariant is broken. */
+export type Script = (world: World, options: RunOptions) => void;
 
 export interface RunOptions {
   readonly seed: bigint;
@@ -25,6 +30,12 @@ export interface RunOptions {
   readonly isOld?: boolean;
   /** For the profile "lost-quorum": a scripted situation in which the nodes are lost. */
   readonly scenario?: ScenarioName | undefined;
+  /** Replaces settings of the profile. It has no effect on a driver. */
+  readonly profileChanges?: Partial<ProfileKind> | undefined;
+  /** Names the situation of a driver that calls `namedSituation`. The seed selects it by default. */
+  readonly situation?: string | undefined;
+  /** Runs instead of a profile. */
+  readonly script?: Script;
   /** If set, only the faults with these ordinals are injected. */
   readonly onlyFaults?: ReadonlySet<number> | undefined;
   readonly print?: (line: string) => void;

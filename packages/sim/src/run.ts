@@ -57,11 +57,12 @@ function play(world: World, options: RunOptions): RunResult {
   const { trace, coverage } = world;
   observeCoverage((name) => coverage.count(`${PROBE_PREFIX}${name}`));
   const driver = DRIVERS[profile];
-  const general = driver === undefined ? new GeneralRun(world, options) : undefined;
+  const general = driver === undefined && options.script === undefined ? new GeneralRun(world, options) : undefined;
   let operations = 0;
   let violation: Violation | undefined;
   try {
     if (driver !== undefined) operations = driver(world, { ...options, nodes, shards });
+    options.script?.(world, options);
     general?.play();
   } catch (error) {
     if (!(error instanceof Violation)) throw error;

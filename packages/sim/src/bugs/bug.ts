@@ -1,12 +1,13 @@
 import type { EngineKind } from "../engine/index.ts";
 import type { ScenarioName } from "../lost-quorum/index.ts";
 import type { Sabotage } from "../node/index.ts";
+import type { RunOptions } from "../run-options.ts";
 import type { WorkloadNames } from "../workload/index.ts";
 import { USUAL } from "./command-names.ts";
 import type { Expectation } from "./expectation.ts";
 
 /** A deliberate bug, which shows that the simulator detects this class of bug. */
-export interface Bug {
+export interface Bug extends Pick<RunOptions, "profileChanges" | "situation"> {
   readonly name: string;
   /** A description of the wrong behaviour. */
   readonly what: string;
@@ -33,7 +34,9 @@ export interface Bug {
 }
 
 /** What a bug's runs have in common, with and without the bug. */
-export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "workloads" | "commandNames">> & {
+export type BugSetting = Required<
+  Pick<Bug, "profile" | "engine" | "workloads" | "commandNames" | "profileChanges" | "situation">
+> & {
   readonly nodes: number;
   readonly shards: number;
   readonly startsNew: boolean;
@@ -49,6 +52,8 @@ export const settingOf = ({
   startsNew,
   isOld,
   scenario,
+  profileChanges,
+  situation,
 }: Bug): BugSetting => ({
   nodes: 3,
   shards: 2,
@@ -59,6 +64,8 @@ export const settingOf = ({
   startsNew: startsNew === true,
   isOld: isOld === true,
   scenario,
+  profileChanges,
+  situation,
 });
 
 /** Returns the hooks of one run with the bug. */

@@ -16,6 +16,7 @@ export const comparisonBugs: readonly Bug[] = [
         },
       })),
     profile: MISMATCH,
+    situation: "a leader that has computed 26 is rebuilt",
     breaks: "the minority stops serving",
   },
   {
@@ -28,6 +29,7 @@ export const comparisonBugs: readonly Bug[] = [
         },
       })),
     profile: MISMATCH,
+    situation: "two against one are no majority of five",
     breaks: "nothing changes without a majority",
   },
   {
@@ -35,6 +37,7 @@ export const comparisonBugs: readonly Bug[] = [
     what: "a check counts as complete although a replica has not answered",
     make: () => patched(Tally, () => ({ missing: () => [] })),
     profile: MISMATCH,
+    situation: "a replica that is down is not checked",
     breaks: "a missing answer is not taken for equal",
   },
   {
@@ -42,6 +45,7 @@ export const comparisonBugs: readonly Bug[] = [
     what: "a check starts again after a restart",
     make: () => patched(ComparisonFeature, () => ({ save: () => {} })),
     profile: MISMATCH,
+    situation: "a check continues after all nodes have restarted",
     breaks: "a check does not start again",
   },
   {

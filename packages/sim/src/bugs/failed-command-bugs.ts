@@ -9,6 +9,7 @@ export const failedCommandBugs: readonly Bug[] = withProfile(FAILED_COMMANDS, [
     name: "rebuild-without-source",
     what: "a replica that has stopped at a command discards its rows although no other replica has applied the command",
     make: () => patched(StoppedReplicas, () => ({ hasLeaderApplied: () => true })),
+    situation: "retry with a fixed release",
     breaks: "a failed command is contained",
   },
   {

@@ -20,6 +20,7 @@ export const historyBugs: readonly Bug[] = [
     what: "a replica appends to its log whenever the indexes and terms match",
     make: () => omittingFrom(MessageTag.raft),
     profile: OLD_COPY,
+    situation: "an election follows the second leader of a term",
     breaks: "two histories are not mixed",
   },
   {
@@ -27,6 +28,7 @@ export const historyBugs: readonly Bug[] = [
     what: "the comparison takes one side of a split for a wrong replica",
     make: () => omittingFrom(MessageTag.comparison),
     profile: OLD_COPY,
+    situation: "two histories were mixed before the upgrade",
     breaks: "the comparison finds equal replicas",
   },
   {
@@ -34,6 +36,7 @@ export const historyBugs: readonly Bug[] = [
     what: "a snapshot replaces the rows of another history",
     make: () => omittingFrom(MessageTag.transfer),
     profile: OLD_COPY,
+    situation: "the leader offers a snapshot",
     breaks: "a split is reported",
   },
   {
@@ -41,6 +44,7 @@ export const historyBugs: readonly Bug[] = [
     what: "a replica that was replaced while it was down is deleted without a comparison of its history",
     make: () => patched(HistoryGuard, () => ({ requestDeletion: ({ hasDiverged }) => !hasDiverged })),
     profile: OLD_COPY,
+    situation: "the intact replica has been replaced",
     breaks: "a split is reported",
   },
   {
@@ -48,6 +52,7 @@ export const historyBugs: readonly Bug[] = [
     what: "a restart forgets the history of the entries that were flushed",
     make: () => patched(LogHistory, () => ({ save: () => {} })),
     profile: OLD_COPY,
+    situation: "the leader offers a snapshot",
     breaks: "a split is reported",
   },
 ];

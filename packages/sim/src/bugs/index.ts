@@ -9,3 +9,4 @@ export { type Bug, hooksOf, settingOf, withoutBug } from "./bug.ts";
 export { bugByName, bugs } from "./bugs.ts";
 export { patched } from "./cross-shard-bugs.ts";
 export { BUG_STEPS, controlOf, findBug, goalOfBug } from "./find.ts";
+export { SLOW_FLUSH_MS, slowFlushes } from "./timings.ts";

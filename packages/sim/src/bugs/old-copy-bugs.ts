@@ -21,6 +21,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "a node goes on although a heartbeat shows that it has lost acknowledged entries",
     make: () => ignoring("forgotten"),
     profile: OLD_COPY,
+    situation: "the leader is quiescent, before the upgrade",
     breaks: "an old copy is refused",
   },
   {
@@ -28,6 +29,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "a replica goes on although its leader lacks committed entries",
     make: () => ignoring("diverged"),
     profile: OLD_COPY,
+    situation: "a later term has a shorter log",
     breaks: "a split is reported",
   },
   {
@@ -35,6 +37,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "entries with the same index and term are assumed to be equal after a vote was forgotten",
     make: () => ignoring("compare"),
     profile: OLD_COPY,
+    situation: "the same term has a second leader with a longer log, before the upgrade",
     breaks: "a split is reported",
   },
   {
@@ -42,6 +45,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "a diverged replica runs again after a restart",
     make: () => patched(HistoryGuard, () => ({ onOpened: () => {} })),
     profile: OLD_COPY,
+    situation: "a later term has a longer log",
     breaks: "a split is reported after a restart",
   },
 ];

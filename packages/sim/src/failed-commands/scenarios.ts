@@ -4,6 +4,7 @@ import { skippedFileOf } from "sherd/core/node";
 import { membersOf } from "sherd/core/replication/cluster";
 import { MessageTag } from "sherd/core/replication/messages";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import { namedSituation } from "../harness.ts";
 import { PlantedException, type SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
 import { Violation, type World } from "../world/index.ts";
@@ -274,7 +275,9 @@ export function playFailedCommands(world: World, options: DriverOptions): number
   run.runFor(run.random.between(500, 2_000));
   // With fewer than three nodes, no replica can be absent.
   const scenarios = Object.entries(SCENARIOS).slice(0, options.nodes < 3 ? 2 : undefined);
-  const [name, play] = scenarios[Number(options.seed % BigInt(scenarios.length))] as (typeof scenarios)[number];
+  const [name, play] =
+    namedSituation(options, scenarios, ([what]) => what) ??
+    (scenarios[Number(options.seed % BigInt(scenarios.length))] as (typeof scenarios)[number]);
   world.trace.event(`fault: ${name}`);
   world.coverage.count(`fault: ${name}`);
   const hasEffect = play(run);

@@ -1,6 +1,15 @@
 import { META_GROUP } from "sherd/core/base";
 import type { DiskOperationKind } from "sherd/core/env";
-import { drawEngine, Harness, KIB, NO_COMPARISON, RECOVERS, type Setup, situationOf } from "../harness.ts";
+import {
+  drawEngine,
+  Harness,
+  KIB,
+  NO_COMPARISON,
+  namedSituation,
+  RECOVERS,
+  type Setup,
+  situationOf,
+} from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -29,7 +38,8 @@ const SERVES = "a shard with a healthy quorum serves in bounded time";
 const SETTLE = "leaders settle on slow disks";
 const READINESS = "only a stuck disk fails readiness";
 
-export const playFaultyDisks = (world: World, options: DriverOptions): number => new Run(world, options).play();
+export const playFaultyDisks = (world: World, options: DriverOptions): number =>
+  new Run(world, options).play(namedSituation(options, SITUATIONS, String) ?? situationOf(world, SITUATIONS));
 
 const leads = ({ node }: SimHost): boolean => [...(node?.replicas() ?? [])].some((replica) => replica.leads);
 /** Whether the node leads a group that comes back to it after a fault, which the meta group does not. */
@@ -55,13 +65,12 @@ class Run extends Harness {
     super(world, setup, PATIENCE);
   }
 
-  play(): number {
+  play(situation: (typeof SITUATIONS)[number]): number {
     const { hosts } = this;
     this.cluster.start();
     this.runFor(3_000);
     this.#loads = hosts.map((host) => new Load(this.world, host));
     this.runFor(this.#random.between(5_000, 7_000));
-    const situation = situationOf(this.world, SITUATIONS);
     const victim = this.#random.pick(hosts.filter(leadsReturningGroup));
     this.world.trace.event(`fault: ${situation} (${victim.name})`);
     this.world.coverage.count(`fault: ${situation}`);

@@ -55,7 +55,10 @@ export class GeneralRun {
   readonly #proxies: Proxies | undefined;
 
   constructor(world: World, options: RunOptions) {
-    const profile = drawProfile(world.random.stream("profile"), options.profile, changesFor(options));
+    const profile = drawProfile(world.random.stream("profile"), options.profile, {
+      ...changesFor(options),
+      ...options.profileChanges,
+    });
     const { steps, sabotage, engine = profile.engine, onlyFaults: only } = options;
     const moves = hasMoves(profile, options);
     const needsNewest = hasTransactions(profile, options) || moves || profile.leases || profile.search === "alone";
@@ -94,7 +97,8 @@ export class GeneralRun {
       // It comes last, because its check ends with FLUSHALL.
       profile.archive ? new ArchiveWorkload(stage, this.#commands?.spareDatabases) : [],
     ].flat();
-    if (changesMembers) this.#members = new Members(world, cluster.hosts, cluster.spares, profile.rivals);
+    if (changesMembers)
+      this.#members = new Members(world, cluster.hosts, cluster.spares, profile.rivals, profile.corruptsMember);
     if (moves)
       this.#resharding = new Resharding(world, cluster.handovers, intactHosts, this.#workloads[0]?.favouriteSlot);
     if (level < LEVEL_NEWEST) this.#upgrade = new RollingUpgrade(world, hosts, !profile.isFaultFree, level);

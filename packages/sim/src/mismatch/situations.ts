@@ -1,4 +1,5 @@
 import { acknowledgeMismatches } from "sherd/core/replication/cluster";
+import { namedSituation } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
 import type { World } from "../world/index.ts";
@@ -29,9 +30,9 @@ export const MISMATCH_SITUATIONS: readonly Situation[] = [
 
 /** Returns the number of operations. */
 export function playMismatch(world: World, options: DriverOptions): number {
-  const { nodes = 3, play } = MISMATCH_SITUATIONS[
-    Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))
-  ] as Situation;
+  const { nodes = 3, play } =
+    namedSituation(options, MISMATCH_SITUATIONS, ({ what }) => what) ??
+    (MISMATCH_SITUATIONS[Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))] as Situation);
   const run = new MismatchRun(world, options, nodes);
   play(run);
   return run.operations;

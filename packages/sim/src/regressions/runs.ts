@@ -1,7 +1,16 @@
 import type { CoverageProbe } from "sherd/core/base";
+import { slowFlushes } from "../bugs/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
 import { type Goal, problemOf } from "../seeds/index.ts";
+import {
+  catchUpFromLog,
+  catchUpFromSnapshot,
+  expireFieldDuringFlush,
+  loseNodeMessages,
+  loseShardMessages,
+  moveSlotWithoutItsSession,
+} from "./scripts.ts";
 import {
   crashAfterInstall,
   crashWhileCatchingUp,
@@ -10,10 +19,7 @@ import {
   lateCoordinator,
   lateReplica,
   lostChunks,
-  lostNodeMessages,
   lostRepairReplies,
-  lostShardMessages,
-  sessionsExpiredAtSource,
   upgradeDuringSnapshot,
 } from "./timings.ts";
 
@@ -21,7 +27,7 @@ import {
 export interface Regression {
   readonly name: string;
   readonly what: string;
-  readonly run: Partial<Omit<RunOptions, "seed" | "sabotage">> & { readonly profile: string };
+  readonly run: Partial<Omit<RunOptions, "seed" | "sabotage">>;
   /** Creates hooks that make a rare case frequent. Unlike a bug's hooks, they must leave the cluster correct. */
   readonly timing?: () => Sabotage;
   /** The coverage counters that together show that a run has reached the case. */
@@ -29,14 +35,16 @@ export interface Regression {
 }
 
 const probe = (name: CoverageProbe): string => `${PROBE_PREFIX}${name}`;
+const MEMBERS = { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" } as const;
 const TRANSACTIONS = { profile: "fault-free", workloads: ["transactions"], startsNew: true } as const;
 
 export const regressions: readonly Regression[] = [
   {
     name: "field-expiry-during-flush",
     what: "a field expiry changes during a flush",
-    run: { profile: "stragglers", workloads: ["hash-order"], commandNames: ["hvals"], startsNew: true },
-    reaches: [probe("store: first field expiry changes during a flush"), probe("comparison: check complete")],
+    run: { script: expireFieldDuringFlush },
+    timing: slowFlushes,
+    reaches: [probe("store: first field expiry changes during a flush")],
   },
   {
     name: "write-at-new-replica",
@@ -69,7 +77,12 @@ export const regressions: readonly Regression[] = [
   {
     name: "several-pipelines-escalated",
     what: "several pipelines are escalated in a run with tiny limits and no faults",
-    run: { ...TRANSACTIONS, workloads: ["transactions", "pipelines", "order-modes"], nodes: 5 },
+    run: {
+      ...TRANSACTIONS,
+      workloads: ["transactions", "pipelines", "order-modes"],
+      nodes: 5,
+      profileChanges: { tinyLimits: 1 },
+    },
     reaches: [probe("pipeline: second pipeline escalated"), "run with tiny limits"],
   },
   {
@@ -87,26 +100,26 @@ export const regressions: readonly Regression[] = [
   {
     name: "join-after-corruption",
     what: "a node joins after a disk has lost rows",
-    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
+    run: { ...MEMBERS, profileChanges: { corruptsMember: "before a join" } },
     reaches: ["members: join after corruption"],
   },
   {
     name: "corruption-after-join",
     what: "a disk loses rows after a node has joined",
-    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
+    run: { ...MEMBERS, profileChanges: { corruptsMember: "after a join" } },
     reaches: ["members: corruption after a join"],
   },
   {
     name: "crash-after-install",
     what: "a node restarts with a snapshot that its WAL does not know",
-    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
+    run: { script: catchUpFromSnapshot },
     timing: crashAfterInstall,
     reaches: [probe("restart: log reset to the store's applied index")],
   },
   {
     name: "crash-while-catching-up",
     what: "a node restarts with a commit index whose entries were in a torn frame",
-    run: { profile: "parts", engine: "memory", steps: 1_500 },
+    run: { script: catchUpFromLog },
     timing: crashWhileCatchingUp,
     reaches: [probe("restart: commit index beyond the log's end")],
   },
@@ -120,7 +133,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "last-chunk-lost",
     what: "a snapshot ends without its last chunk",
-    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
+    run: { script: catchUpFromSnapshot },
     timing: lostChunks,
     reaches: [probe("snapshot: chunk missing")],
   },
@@ -133,35 +146,32 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "session-expired-at-source",
-    what: "a slot moves to a shard that has a client's session, from one in which it has expired",
-    run: { profile: "moves", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
-    timing: sessionsExpiredAtSource,
+    what: "a slot moves to a shard that has a client's session, from one in which it may have expired",
+    run: { script: moveSlotWithoutItsSession },
     reaches: [probe("client session: unknown for a moved slot")],
   },
   {
     name: "command-skipped",
     what: "an operator skips a failed command",
-    run: { profile: "failed-commands" },
+    run: { profile: "failed-commands", situation: "skip" },
     reaches: [probe("failed command: skipped")],
   },
   {
     name: "wal-write-hangs",
     what: "a node gives up on a write to its WAL",
-    run: { profile: "faulty-disks" },
+    run: { profile: "faulty-disks", situation: "WAL writes hang" },
     reaches: [probe("log: write hangs")],
   },
   {
     name: "shard-messages-lost",
     what: "nodes get no messages of scripts for longer than the leaders keep them",
-    run: { profile: "pubsub", startsNew: true },
-    timing: lostShardMessages,
+    run: { script: loseShardMessages },
     reaches: [probe("pubsub: a group's leader is silent"), probe("pubsub: missing messages are no longer kept")],
   },
   {
     name: "node-messages-lost",
     what: "no node confirms a PUBLISH, and forwarded publish records are lost",
-    run: { profile: "pubsub", startsNew: true },
-    timing: lostNodeMessages,
+    run: { script: loseNodeMessages },
     reaches: [probe("pubsub: missing messages do not arrive"), probe("pubsub: publish not recorded")],
   },
 ];

@@ -2,14 +2,7 @@
 
 import { LEVEL_NEWEST, NO_REPLICA } from "sherd/core/base";
 import { errorReply } from "sherd/core/execution/commands";
-import {
-  DESCRIBE_SHARD,
-  encodeSessionNumber,
-  REASSIGN_SLOTS,
-  RECORD_PUBLISH,
-  SlotMoveFeature,
-} from "sherd/core/execution/state-machine";
-import { decodeMessage, MessageTag, type PeerMessage } from "sherd/core/replication/messages";
+import { DESCRIBE_SHARD, REASSIGN_SLOTS } from "sherd/core/execution/state-machine";
 import { decodeTransfer } from "sherd/core/replication/replica";
 import { patched } from "../bugs/index.ts";
 import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
@@ -30,10 +23,8 @@ const FLUSHES = 40;
 const FLUSH_EVERY_MS = 100;
 /** Only fuzzing clients use this database, and they expect nothing of it. */
 const FLUSHED_DATABASE = "3";
-/** The final checks of a run expect no crash, and its faults last for longer than this. */
-const CATCH_UP_CRASHES_UNTIL_MS = 5_000;
-/** An append of this size often does not fit into the rest of a small frame. */
-const LARGE_APPEND_BYTES = 16 * 1024;
+/** An append of this size does not fit into a small frame. */
+const LARGE_APPEND_BYTES = 64 * 1024;
 
 /** One node's replica of the coordinator's group is created only when that node has forwarded a session's write. */
 export function lateReplica(): Sabotage {
@@ -187,41 +178,6 @@ export function lostRepairReplies(): Sabotage {
   };
 }
 
-/** Every second handover arrives as if all client sessions had expired in its source, including recent ones. */
-export const sessionsExpiredAtSource = (): Sabotage =>
-  patched(SlotMoveFeature, ({ handOver }) => ({
-    handOver(changes) {
-      const { acquisition } = changes;
-      // All replicas must decide alike, so the decision depends only on the log entry.
-      if (acquisition === undefined || acquisition.slots.some(({ epoch }) => epoch % 2 === 1))
-        return handOver.call(this, changes);
-      const suspectForever = encodeSessionNumber(Number.MAX_SAFE_INTEGER);
-      handOver.call(this, { ...changes, acquisition: { ...acquisition, sessions: [suspectForever] } });
-    },
-  }));
-
-/** Loses the chosen messages for longer than the nodes keep those of scripts. */
-const losing = (isLost: (message: PeerMessage) => boolean): Sabotage => ({
-  links: (links, { world }) => ({
-    ...links,
-    send(to, bytes, ...options) {
-      if (world.nowMs < 1_000 || world.nowMs > 16_000 || !isLost(decodeMessage(bytes)))
-        links.send(to, bytes, ...options);
-    },
-  }),
-});
-
-export const lostShardMessages = (): Sabotage =>
-  losing(({ tag }) => tag === MessageTag.shardPublished || tag === MessageTag.shardPositions);
-
-/** Only a shard's leader can still log publish records. */
-export const lostNodeMessages = (): Sabotage =>
-  losing((message) =>
-    message.tag === MessageTag.forward
-      ? message.forward.opcode === RECORD_PUBLISH.opcode
-      : message.tag === MessageTag.nodePublished,
-  );
-
 /** Each node often gets FLUSHDB on its cluster port, where the command goes to the shards and not to the coordinator. */
 export function flushesOnClusterPort(): Sabotage {
   const hosts = new Map<string, SimHost>();
@@ -246,16 +202,18 @@ export function flushesOnClusterPort(): Sabotage {
   };
 }
 
-/** A host loses power in its second write after a large append of entries that are committed already. */
+/** A host loses power once, in its second write after a large append of entries that are committed already. */
 export function crashWhileCatchingUp(): Sabotage {
+  let hasCrashed = false;
   return {
-    log: (log, { world, process }) =>
+    log: (log, { process }) =>
       replaceMethods(log, {
         append(group, hardState, entries, done) {
           log.append(group, hardState, entries, done);
           const isCommitted = (hardState?.commit ?? 0) > (entries[0]?.index ?? Number.POSITIVE_INFINITY);
           const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
-          if (!isCommitted || bytes < LARGE_APPEND_BYTES || world.nowMs > CATCH_UP_CRASHES_UNTIL_MS) return;
+          if (!isCommitted || bytes < LARGE_APPEND_BYTES || hasCrashed) return;
+          hasCrashed = true;
           process.crashAtRequest(2, "power", "disk write");
         },
       }),

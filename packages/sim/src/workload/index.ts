@@ -21,6 +21,6 @@ export { ModelledClients } from "./modelled-clients.ts";
 export { MovingKeyClients } from "./moving-key-clients.ts";
 export type { WorkloadName, WorkloadNames } from "./names.ts";
 export { Recorder } from "./recorder.ts";
-export { encode, type Outcome, Requester } from "./requester.ts";
+export { encode, type Outcome, Requester, seenOf } from "./requester.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";
 export { TransactionClients } from "./transaction-clients.ts";

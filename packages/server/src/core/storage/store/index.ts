@@ -40,6 +40,7 @@
  */
 
 export { PREFIX_BYTES, RowClass } from "./engine-format.ts";
+export { FlushJob } from "./flush.ts";
 export type { IndexRoot, StoredIndex } from "./indexes/index-root.ts";
 export { SegmentFile } from "./indexes/segment-file.ts";
 export { PACKED_HEADER_BYTES, PackedRowCursor } from "./packed-rows.ts";
