@@ -4,6 +4,10 @@ const PROBE_INTERVAL_MS = 1_000;
 /** The direct path takes over after this many successful probes in a row. */
 const PROBES_NEEDED = 5;
 const PROBES_NEEDED_IF_UNSTABLE = 60;
+/** While the direct path answers, the relayed stream is pinged at this interval, so that its silence means a fault. */
+export const RELAY_PING_MS = 100;
+/** After this silence, one probe is enough. The link must work again when the election for a hung relay begins. */
+const RELAY_STALL_MS = 400;
 
 /** Tests the direct path of a relayed link. A probe is a connection that exchanges hellos, like one to a seed. */
 export class DirectProbe {
@@ -11,6 +15,21 @@ export class DirectProbe {
   #stream: PeerStream | undefined;
   #nextMs = 0;
   #successes = 0;
+  /** "bypassed" means that the peer has answered a probe since the relayed stream stalled. */
+  #relay: "working" | "stalled" | "bypassed" = "working";
+
+  get isAnswered(): boolean {
+    return this.#successes > 0;
+  }
+
+  /** Call every tick, before `hasPassed`, with the time for which the relayed stream has been silent. */
+  watchRelay(silentMs: number): void {
+    if (silentMs < RELAY_STALL_MS) this.#relay = "working";
+    else if (this.#relay === "working" && this.isAnswered) {
+      this.#relay = "stalled";
+      this.#nextMs = 0;
+    }
+  }
 
   /** Call every tick. `dial` is told whether the previous probe has failed. */
   tick(nowMs: number, dial: (hasFailed: boolean) => PeerStream): void {
@@ -26,9 +45,10 @@ export class DirectProbe {
     if (stream !== this.#stream) return;
     this.#stream = undefined;
     this.#successes += 1;
+    if (this.#relay === "stalled") this.#relay = "bypassed";
   }
 
   hasPassed(isUnstable: boolean): boolean {
-    return this.#successes >= (isUnstable ? PROBES_NEEDED_IF_UNSTABLE : PROBES_NEEDED);
+    return this.#relay === "bypassed" || this.#successes >= (isUnstable ? PROBES_NEEDED_IF_UNSTABLE : PROBES_NEEDED);
   }
 }

@@ -125,12 +125,17 @@ export class LinkTable {
     this.routes.announce();
   }
 
-  /** Moves a relayed link back to its direct path once that is stable. The layers above see a reconnection. */
+  /**
+   * Moves a relayed link back to its direct path once that is stable, or works while the relay does not. The layers
+   * above see a reconnection.
+   */
   #probeDirectPath(link: Link, nowMs: number): void {
     const { probe } = link;
     if (probe === undefined) return;
+    const relayed = link.outgoing as PeerStream;
+    probe.watchRelay(relayed.awaitsPong ? relayed.silentMs(nowMs) : 0);
     if (probe.hasPassed(link.quality.isUnstable(nowMs))) {
-      this.#deps.drop(link.outgoing as PeerStream);
+      this.#deps.drop(relayed);
       return this.dial(link);
     }
     probe.tick(nowMs, (hasFailed) => {

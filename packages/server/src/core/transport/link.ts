@@ -1,7 +1,7 @@
 import { assert, type NodeId, type RateLimitedLog, rulesAt } from "../base/index.ts";
 import type { CloseReason, Env, LinkHealth, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
-import { DirectProbe } from "./direct-probe.ts";
+import { DirectProbe, RELAY_PING_MS } from "./direct-probe.ts";
 import { PEER_PING_MS } from "./limits.ts";
 import { LinkQuality } from "./link-quality.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
@@ -172,7 +172,8 @@ export class Link {
       outgoing.sendGossip(registry.changedSince(outgoing.gossipedVersion));
       outgoing.gossipedVersion = registry.version;
     }
-    if (nowMs - this.#pingedMs >= PEER_PING_MS) {
+    const watchesRelay = this.probe?.isAnswered === true && !outgoing.awaitsPong;
+    if (nowMs - this.#pingedMs >= (watchesRelay ? RELAY_PING_MS : PEER_PING_MS)) {
       this.#pingedMs = nowMs;
       if (outgoing.takeNeedsPing()) outgoing.sendPing();
     }

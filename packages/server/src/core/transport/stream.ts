@@ -227,6 +227,15 @@ export class PeerStream implements ConnectionHandler {
     return nowMs - this.startedMs > (this.#connecting ? hops * PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
   }
 
+  /** Call after `checkTimeouts`. */
+  silentMs(nowMs: number): number {
+    return nowMs - this.#lastActiveMs;
+  }
+
+  get awaitsPong(): boolean {
+    return this.#pingSentMs !== undefined;
+  }
+
   /** Restarts the timeout for silence, as if the peer had sent something. */
   restartSilenceTimeout(): void {
     this.#wasActive = true;
