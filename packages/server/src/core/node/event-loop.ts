@@ -8,6 +8,7 @@ import { type Coordinator } from "../replication/coordinator/index.ts";
 import type {
   BusyNodes,
   ClusterClock,
+  Elections,
   ExecutionLoad,
   LeaderEligibility,
   LeaderHints,
@@ -90,6 +91,7 @@ interface EventLoopDependencies {
   readonly executionLoad: ExecutionLoad;
   readonly quiescence: Quiescence;
   readonly leadership: Leadership;
+  readonly elections: Elections;
   readonly busyNodes: BusyNodes;
   readonly upgrade: Upgrade;
   readonly keyChanges: KeyChangeLinks;
@@ -291,19 +293,20 @@ export class EventLoop {
    * election timers. If all groups are quiescent and no request is waiting, the node sleeps through most ticks.
    */
   #tickReplicas(nowMs: number): void {
-    const { raft, replicas, routing, quiescence, busyNodes, timeouts } = this.#deps;
+    const { elections, replicas, routing, quiescence, busyNodes, timeouts } = this.#deps;
     let slowdown: number | undefined;
     let isQuiescent =
       routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive && !this.#deps.writeLimiter.isActive;
     if (this.#deps.admission.replies.hasWaiters) isQuiescent = false;
     if (this.#deps.writeBudgets.hasWaiters) isQuiescent = false;
+    if (elections.tick(nowMs)) isQuiescent = false;
     for (const replica of replicas.values()) {
       this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
       // On slow disks, the election timer of a group without a leader skips ticks.
       const isLeaderless = replica.leader === NO_REPLICA;
       if (isLeaderless) slowdown ??= this.#deps.diskMonitor.electionSlowdown;
       const skipsTick = isLeaderless && this.#ticks.processed % (slowdown ?? 1) !== 0;
-      const isActive = skipsTick || raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
+      const isActive = skipsTick || elections.tickReplica(replica, quiescence.quiesceAfterTicks(replica, nowMs), nowMs);
       if (isActive) busyNodes.substituteLateHeartbeats(replica, nowMs);
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.

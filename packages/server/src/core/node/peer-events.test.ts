@@ -36,6 +36,7 @@ beforeEach(() => {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
     deferredAppends: { step: (_: unknown, message: Uint8Array) => take(GROUP, message) },
+    elections: { onPeerMessage: () => {}, onRaftMessage: () => true },
     stoppedReplicas: { ignores: () => false },
     networkMonitor: { countBytes: () => {} },
     recovery: { intercepts: () => false },

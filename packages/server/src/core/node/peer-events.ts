@@ -5,7 +5,7 @@ import { termOf } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
-import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
+import type { BusyNodes, Elections, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import {
   decodeMessage,
   type KeyChangeMessage,
@@ -47,6 +47,7 @@ export interface PeerEventsDependencies {
   readonly networkMonitor: NetworkMonitor;
   readonly saturation: CoordinatorSaturation;
   readonly leadership: Leadership;
+  readonly elections: Elections;
   readonly busyNodes: BusyNodes;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly mapChanges: MapChanges;
@@ -114,6 +115,7 @@ export class PeerEvents implements PeerLinksHandler {
       tag === MessageTag.diskReport ||
       tag === MessageTag.linkReport ||
       tag === MessageTag.shardPositions;
+    this.#deps.elections.onPeerMessage(from, isPeriodic);
     if (isPeriodic && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
@@ -137,6 +139,7 @@ export class PeerEvents implements PeerLinksHandler {
     if (this.#deps.recovery.isHalted) return;
     const { env, hints, upgrade, routing, leadership } = this.#deps;
     hints.linkDown(node);
+    this.#deps.elections.linkDown(node);
     this.#deps.busyNodes.linkDown(node);
     this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
@@ -167,12 +170,13 @@ export class PeerEvents implements PeerLinksHandler {
   }
 
   #step(from: NodeId, group: GroupId, message: Uint8Array): void {
-    const { replicas, stoppedReplicas, deferredAppends } = this.#deps;
+    const { replicas, stoppedReplicas, deferredAppends, elections } = this.#deps;
     const replica = replicas.get(group);
     if (replica === undefined || replica.stopped !== undefined || stoppedReplicas.ignores(replica, from)) return;
     replica.messagesReceived += 1;
-    replica.lastMessages.set(from, { term: termOf(message), ageTicks: 0 });
-    deferredAppends.step(replica, message);
+    const term = termOf(message);
+    replica.lastMessages.set(from, { term, ageTicks: 0 });
+    if (elections.onRaftMessage(replica, message, term)) deferredAppends.step(replica, message);
   }
 
   #dispatch(from: NodeId, message: PeerMessage): void {

@@ -32,7 +32,7 @@ import {
   nodeOf,
 } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
-import type { BusyNodes, CatchUp, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
+import type { BusyNodes, CatchUp, Elections, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
 import type { ReplyGate } from "../replication/replica/index.ts";
 import {
@@ -85,6 +85,7 @@ interface HostDependencies {
   readonly scheduler: ReplicaScheduler;
   readonly numbers: UniqueNumbers;
   readonly routing: Routing;
+  readonly elections: Elections;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
   readonly dataSize: DataSize;
@@ -220,6 +221,7 @@ export class ReplicaHost implements HostingNode {
     const { hints, catchUp, onLeaderChange } = this.#deps;
     if (replica.leads) hints.send();
     catchUp.roleChanged(replica);
+    this.#deps.elections.onRoleChange(replica);
     this.#deps.pubsub.shards.onRoleChanged(replica);
     onLeaderChange(replica.group);
   }

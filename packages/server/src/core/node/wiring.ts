@@ -19,6 +19,7 @@ import {
   CatchUp,
   ClockVotes,
   ClusterClock,
+  Elections,
   ExecutionLoad,
   LeaderEligibility,
   LeaderHints,
@@ -266,6 +267,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const withPeers = { ...base, hints, upgrade };
   const leadership = wireLeadership(options, withPeers);
+  const elections = new Elections({ ...base, leadership });
   const fullLinks = new FullLinks(withPeers);
   const saturation = new CoordinatorSaturation({ ...base, upgrade });
   const coordinator: Coordinator = new Coordinator({
@@ -277,15 +279,14 @@ export function wireNode(options: NodeOptions): NodeComponents {
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     ...coordinatorOptionsOf(options),
   });
-  const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator, fullLinks }, commandOf, warnings);
+  const routing: Routing = new Routing({ ...withPeers, elections, coordinator, fullLinks }, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });
   const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
   const cluster = {
-    ...base,
+    ...withPeers,
     bootstrapBarrier,
-    upgrade,
-    hints,
     leadership,
+    elections,
     listingScope: new ListingScope({ ...base, disk: options.disk, hints }, self.bootCounter > 1),
     ...wireHealthMonitors(options, { ...base, hints, upgrade, leadership }),
     saturation,

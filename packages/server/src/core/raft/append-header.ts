@@ -1,8 +1,11 @@
 import { type Index, index, type Term, term } from "../base/index.ts";
 import type { OutMessage } from "./types.ts";
 
-/** `MessageType::MsgAppend` in eraftpb.proto. */
+/** The values of `MessageType` in eraftpb.proto. */
 const MSG_APPEND = 3;
+const MSG_REQUEST_VOTE = 5;
+const MSG_HEARTBEAT = 8;
+const MSG_REQUEST_PRE_VOTE = 17;
 /** The fields 1 to 6 of `Message` are varints, and are encoded first. The last are `term`, `log_term` and `index`. */
 const TERM_KEY = 4 << 3;
 const LOG_TERM_KEY = 5 << 3;
@@ -23,8 +26,13 @@ export function previousIndexOf(message: OutMessage): Index | undefined {
 export const hasEntries = (append: OutMessage): boolean =>
   append.parts !== undefined || fieldOf(append.bytes, ENTRY_KEY) > 0;
 
-/** Whether an encoded message is an append. Its type is field 1. */
-export const isAppend = (bytes: Uint8Array): boolean => bytes[0] === 1 << 3 && bytes[1] === MSG_APPEND;
+/** The type of an encoded message is field 1. */
+const hasType = (bytes: Uint8Array, type: number): boolean => bytes[0] === 1 << 3 && bytes[1] === type;
+
+export const isAppend = (bytes: Uint8Array): boolean => hasType(bytes, MSG_APPEND);
+export const isFromLeader = (bytes: Uint8Array): boolean => isAppend(bytes) || hasType(bytes, MSG_HEARTBEAT);
+export const isVoteRequest = (bytes: Uint8Array): boolean => hasType(bytes, MSG_REQUEST_VOTE);
+export const isPreVoteRequest = (bytes: Uint8Array): boolean => hasType(bytes, MSG_REQUEST_PRE_VOTE);
 
 export const termOf = (bytes: Uint8Array): number => fieldOf(bytes, TERM_KEY);
 

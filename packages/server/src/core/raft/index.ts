@@ -17,7 +17,16 @@
  *
  * This folder does not keep time, send messages, write to disk, apply entries, or load the .wasm file.
  */
-export { hasEntries, isAppend, previousIndexOf, previousTermOf, termOf } from "./append-header.ts";
+export {
+  hasEntries,
+  isAppend,
+  isFromLeader,
+  isPreVoteRequest,
+  isVoteRequest,
+  previousIndexOf,
+  previousTermOf,
+  termOf,
+} from "./append-header.ts";
 export { decodeConfChange, encodeConfChange, leaveJoint, type MemberChange } from "./conf-change.ts";
 export { createRaftCore, RAFT_CORE_OPTIONS } from "./create.ts";
 export { encodeEmptyHeartbeat } from "./heartbeats.ts";

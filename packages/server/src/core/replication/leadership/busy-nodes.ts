@@ -114,6 +114,11 @@ export class BusyNodes {
     this.#fullLinkUntilMs.set(node, this.#deps.env.monotonicMs() + FULL_LINK_VALID_MS);
   }
 
+  isBusy(node: NodeId, nowMs: number): boolean {
+    if (this.#blockedPeers.has(node) || this.#recoveringPeers.has(node)) return true;
+    return nowMs < (this.#fullLinkUntilMs.get(node) ?? nowMs);
+  }
+
   linkDown(node: NodeId): void {
     this.#fullLinkUntilMs.delete(node);
     this.#blockedPeers.delete(node);
@@ -164,11 +169,13 @@ export class BusyNodes {
     for (const replica of replicas.values()) if (replica.role === Role.leader) this.#substitute(node, replica);
   }
 
-  #substitute(node: NodeId, { group, id, term, role, leader, stopped }: Replica): void {
+  #substitute(node: NodeId, replica: Replica): void {
+    const { group, id, term, role, leader, stopped } = replica;
     const { raft, map } = this.#deps;
     const from = membersOf(map.current, group).find((member) => member.node === node)?.replica;
     if (from === undefined || stopped !== undefined || (role !== Role.leader && from !== leader)) return;
     coverageProbe("leadership: heartbeats of a busy node substituted");
+    replica.leaderSilentTicks = 0;
     raft.step(group, encodeEmptyHeartbeat(from === leader ? "heartbeat" : "response", from, id, term));
   }
 }

@@ -8,13 +8,14 @@
  * - Among equally healthy members, one that can answer searches leads. Health and shutdowns never wait for an index.
  * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *
- * This folder does not run elections (the Raft core does) or send requests to leaders (`routing/` does).
+ * This folder does not count votes (the Raft core does) or send requests to leaders (`routing/` does).
  */
 
 export { type BusyLimits, BusyNodes, FULL_LINK_VALID_MS } from "./busy-nodes.ts";
 export { CatchUp } from "./catch-up.ts";
 export { ClockVotes } from "./clock-votes.ts";
 export { type ClockState, ClusterClock } from "./cluster-clock.ts";
+export { Elections } from "./elections.ts";
 export { ExecutionLoad } from "./execution-load.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export type { Candidate } from "./leader-choice.ts";

@@ -63,7 +63,7 @@ interface Failover {
 /**
  * Leader placement on top of Raft. It has two jobs:
  * - It fails over at once when a leader's process has certainly exited, which is when its address refuses connections.
- *   All other failures are left to Raft's election timeout, because campaigning against a live leader only disrupts it.
+ *   All other failures are left to the timeout in `Elections`, because campaigning against a live leader only disrupts it.
  * - It transfers each leadership to the member that `chooseSuccessor` names. A restarted node gets only the one that it
  *   invites (see `LeaderReturn`).
  */
@@ -90,7 +90,7 @@ export class Leadership {
       const leader = members.find((member) => member.replica === replica.leader);
       if (leader === undefined || leader.node !== node) continue;
       this.#deps.raft.forgetLeader(replica.group);
-      const rank = this.#rank(members, replica, node);
+      const rank = this.rankOf(replica, node);
       const ticksLeft = Math.ceil((rank * FAILOVER_RANK_DELAY_MS) / TICK_MS);
       this.#failovers.set(replica.group, { rank, ticksLeft, attemptsLeft: ATTEMPTS_MAX });
       if (rank > 0) continue;
@@ -114,16 +114,17 @@ export class Leadership {
    * Returns the replica's position in the campaign order. The order is rotated by group, so that one survivor does not
    * lead all groups.
    */
-  #rank(members: readonly ReplicaInfo[], replica: Replica, deadNode: NodeId): number {
-    const living = members.filter(
+  rankOf(replica: Replica, deadNode: NodeId): number {
+    const living = membersOf(this.#deps.map.current, replica.group).filter(
       ({ node }) =>
         node !== deadNode && this.#deps.hints.isUp(node) && !this.#deps.hints.isVoteOnly(node, replica.group),
     );
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
+    const { self, hints, eligibility } = this.#deps;
+    const isEligiblePeer = ({ node }: ReplicaInfo): boolean => node !== self && !hints.isIneligible(node);
     // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
-    if (this.#deps.eligibility.isIneligible) return living.length + rank;
-    const { hints } = this.#deps;
+    if (eligibility.isIneligible) return living.some(isEligiblePeer) ? living.length + rank : rank;
     const isBetter = ({ node }: ReplicaInfo): boolean =>
       hints.indexStateOf(node, replica.group) === "ready" && !hints.isIneligible(node);
     return replica.indexes?.isReady === false && living.some(isBetter) ? living.length + rank : rank;

@@ -77,6 +77,10 @@ export class Replica implements ReplicaView, StateEvents {
   configurations = 0;
   /** The last time that the leader's node reported that it leads this group. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
+  /** The ticks since the leader's last append or heartbeat, not counting quiescence. */
+  leaderSilentTicks = 0;
+  /** Whether the group was quiescent in the last tick. */
+  isQuiescent = false;
   /** Each node's last Raft message, while it is recent. It does not age while the group is quiescent. */
   readonly lastMessages: Map<NodeId, { readonly term: number; ageTicks: number }> = new Map();
   /** When this replica last lost its leadership. */

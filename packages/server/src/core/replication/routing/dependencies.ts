@@ -3,7 +3,7 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { type ErrorReply, type ExceptionHandler } from "../../execution/commands/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
-import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
+import type { ClusterClock, Elections, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 import type { Timeouts } from "./timeouts.ts";
@@ -23,6 +23,7 @@ export interface RoutingDependencies {
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader">;
+  readonly elections: Pick<Elections, "onForward">;
   /** The replies for the shards that have stopped at a failed command. */
   readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
   readonly eligibility: Pick<LeaderEligibility, "diskFull" | "diskStalled" | "shuttingDown">;

@@ -23,6 +23,8 @@ import {
 } from "../../execution/commands/index.ts";
 import {
   isClientCommand,
+  isFromCoordinator,
+  Opcode,
   PREPARE,
   PREPARE_DENY_OOM,
   SESSION_ERROR,
@@ -68,6 +70,10 @@ function trafficKindOf(opcode: number): TrafficKind | undefined {
     ? "batch"
     : undefined;
 }
+
+/** Other internal requests include long polls, during which a healthy leader is silent. */
+const isAnsweredAtOnce = (opcode: number): boolean =>
+  isClientCommand(opcode) || isFromCoordinator(opcode) || opcode === Opcode.sessionOpen;
 
 export interface RoutingCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -283,6 +289,7 @@ export class Routing {
       this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
       this.largeMessages.send(to, encodeForward(forward));
     } else {
+      if (isAnsweredAtOnce(forward.opcode)) this.#dependencies.elections.onForward(to, forward.group);
       this.#dependencies.links.send(to, encodeForward(forward), ROUTING_QUEUE_BYTES_MAX, true);
       if (this.#willWriteLinks) return;
     }
