@@ -19,6 +19,7 @@ test.each<[string, Line[], Line[]]>([
   ["a watched transaction", ["WATCH w", "MULTI", "SET k old", "EXEC"], ["SET k new"]],
   ["a script with an undeclared key", [script("old", "other")], ["SET k new"]],
   ["a write before such a script", ["SET k old"], [script("new", "other")]],
+  ["a transaction that cannot be repeated", ["MULTI", "SET k old", "SLOWLOG RESET", "EXEC"], ["SET k new"]],
   ["FLUSHDB", ["ECHO old", "FLUSHDB"], ["SET k new"]],
 ])("%s that is abandoned does not undo a later write", (_name, abandoned, later) => {
   const { run, site, next } = start(3);
@@ -63,6 +64,33 @@ test.each([[[]], [["AUTH pw"]]])("clients that write and close at once take effe
       .ask(...login, "APPEND log !", "GET log")
       .at(-1),
   ).toBe("000001111222334!");
+});
+
+test("the later input of a stalled client is ordered too, and two such clients do not wait for each other", () => {
+  const { run, site, client, next } = start();
+  const third = run.connect();
+  const zombie = site.delayRequest("stall", () => client.send("SET a stall"));
+  run.runFor(140);
+  next.send("SET a next");
+  run.runFor(140);
+  client.send("SET a again", "SET k old");
+  third.send("SET k new");
+  zombie.deliver();
+  expect([client.take(3).length, next.take(1), third.take(1)]).toEqual([3, ["OK"], ["OK"]]);
+  expect(next.ask("MGET a k")).toEqual(["[again new]"]);
+});
+
+test.each<[string, Line[]]>([
+  ["a script without keys", [["EVAL", "return 'slow'", "0"]]],
+  ["dropping an index", ["FT.DROPINDEX slow DD"]],
+  ["a huge pipeline of reads", Array.from({ length: 12 }, () => ["ECHO", "slow".repeat(150_000)])],
+])("%s that is only slow holds up no write", (_name, lines) => {
+  const { run, site, client, next } = start();
+  site.delayRequest("slow", () => {
+    for (const line of lines) client.send(line);
+  });
+  run.runFor(150);
+  expect(run.timeOf(() => next.ask("SET k new"))).toBeLessThan(50);
 });
 
 test("writes on a hot key do not wait for each other", () => {

@@ -86,6 +86,11 @@ export class Client implements ProxyClient, Caller {
     return !this.#isIdle && !this.isBlocked && !this.output.isBackedUp;
   }
 
+  /** The client may be gone without the proxy's knowledge. A paused socket does not report that it was closed. */
+  get #isOverdue(): boolean {
+    return this.#isSocketPaused || this.waitedMs >= this.shared.order.overdueMs;
+  }
+
   tick(elapsedMs: number): void {
     if (this.#isIdle) return;
     if (!this.#isWaiting || this.input.bufferedBytes === 0) this.#waitedMs = undefined;
@@ -100,8 +105,7 @@ export class Client implements ProxyClient, Caller {
     if (this.#isDone || this.#isIdle || this.output.isBackedUp) writes.release();
     else if (this.ending === "ended") writes.claimAsAbandoned();
     else if (this.isBlocked) writes.release();
-    // A paused socket does not report that it was closed.
-    else if (this.#isSocketPaused || this.waitedMs >= this.shared.order.overdueMs) writes.claimAsOverdue();
+    else if (this.#isOverdue) writes.claimAsOverdue();
   }
 
   awaitInput(): void {
@@ -139,7 +143,7 @@ export class Client implements ProxyClient, Caller {
     this.#waitedMs = undefined;
     this.#readsAfterEnd = this.ending === "ended";
     this.input.forgetTaken();
-    if (this.input.parser.unauthenticated) this.writes.renew();
+    this.writes.onJobEnd();
   }
 
   /** Runs the client until it has to wait. */
@@ -220,14 +224,15 @@ export class Client implements ProxyClient, Caller {
     const { counts, log, env } = this.shared;
     const waitedMs = Math.round(this.waitedMs);
     this.#hasTimedOut = waitedMs >= TIMEOUT_MS_MIN || this.input.taken[0]?.kind === "blocking";
-    if (!this.mustFinish) return;
+    const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
+    // A write that has only waited for its turn counts too, because it may now be dropped.
+    if (command === undefined || !(this.mustFinish || waitedMs >= TIMEOUT_MS_MIN)) return;
     counts.abandoned += 1;
     counts.abandonedWaitMs += waitedMs;
     const message =
       "a client has left with a write or a pop in flight, so a resend may run twice, or a popped element may be lost; if it has timed out, raise its timeout";
     // Clients that never wait for a reply must not hide those that time out.
     const key = waitedMs === 0 ? "left" : "timed out";
-    const command = this.input.taken.find(({ mayWrite }) => mayWrite)?.spec?.name;
     log.log(env.monotonicMs(), "warn", key, message, { client: this.address, command, waitedMs });
   }
 
@@ -266,7 +271,7 @@ export class Client implements ProxyClient, Caller {
   onData(chunk: Uint8Array): void {
     if (this.#isDone || this.#isClosing || this.ending !== undefined) return;
     this.input.push(chunk);
-    this.writes.onInput();
+    this.writes.onInput(this.#isOverdue);
     if (this.upstream.isInFlight) this.flush();
     else this.resume();
   }

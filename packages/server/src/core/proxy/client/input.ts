@@ -1,13 +1,13 @@
 import { concatBytes } from "../../base/index.ts";
 import { err } from "../../execution/commands/index.ts";
 import { type InputBudget, Parsed, RequestParser } from "../../execution/resp/index.ts";
-import { type Footprint, footprintOf, UNKNOWN_FOOTPRINT } from "../order/index.ts";
+import { type Footprint, footprintOf } from "../order/index.ts";
 import { type Command, commandOf, refusedCommand } from "../wire/index.ts";
 
 /** The parser needs no budget of its own, because the proxy limits all buffers together. */
 const UNLIMITED: InputBudget = { reserve: () => true, release: () => undefined };
 
-/** More input than this is not parsed ahead to find its keys. A socket is paused well before. */
+/** More input than this is not parsed ahead to find its keys. Only a client that reads late has that much. */
 const LOOK_AHEAD_BYTES_MAX = 4 * 1024 * 1024;
 /** A client logs in with one of its first jobs. One that has not by then cannot hold up other clients' writes. */
 const JOBS_BEFORE_LOGIN_MAX = 3;
@@ -34,6 +34,12 @@ export class Input {
   #firstChunk = 0;
   /** The commands that are parsed but not taken, with the next one last. */
   #parsed: Command[] = [];
+  /** The commands after those, in order, which were parsed only to find their keys. */
+  #ahead: Command[] = [];
+  /** The commands that have been parsed since `footprint`, while `addedFootprint` may follow. */
+  #added: Command[] | undefined;
+  /** The parser has met QUIT or a protocol error. */
+  #hasEnded = false;
 
   /** The size of the input that waits for a job. */
   get backlogBytes(): number {
@@ -61,6 +67,7 @@ export class Input {
 
   /** Returns the next command without taking it, or undefined if it has not arrived completely. */
   peek(): Command | undefined {
+    if (this.#parsed.length === 0 && this.#ahead.length > 0) this.#parsed = this.#ahead.splice(0).reverse();
     const next = this.#parsed.length === 0 ? this.#parse() : undefined;
     if (next !== undefined) this.#parsed.push(next);
     return this.#parsed[this.#parsed.length - 1];
@@ -85,12 +92,18 @@ export class Input {
   /** The commands that were taken have completed, or will never run. */
   forgetTaken(): void {
     this.taken = [];
+    this.#added = undefined;
     this.takenBytes = 0;
     this.isPinned = false;
     const kept = this.#beforeLogin;
     if (kept === undefined) return;
     kept.jobs += 1;
     if (kept.jobs >= JOBS_BEFORE_LOGIN_MAX && this.parser.unauthenticated) this.#beforeLogin = undefined;
+  }
+
+  /** Whether `footprint` leaves out some input because of its size. */
+  get isTooLongToScan(): boolean {
+    return this.backlogBytes > LOOK_AHEAD_BYTES_MAX && this.#unparsedBytes > 0 && !this.parser.unauthenticated;
   }
 
   /** Returns the keys of the writes that have arrived and not completed, or undefined if there are none. */
@@ -102,15 +115,24 @@ export class Input {
       return copy.footprint();
     }
     if (this.parser.unauthenticated) return undefined;
-    if (this.#unparsedBytes > LOOK_AHEAD_BYTES_MAX) return UNKNOWN_FOOTPRINT;
-    const commands = this.#parsed.reverse();
-    while ((commands.at(-1) ?? this.taken.at(-1))?.kind !== "last") {
+    this.#parseAhead();
+    this.#added = [];
+    return footprintOf([...this.taken, ...this.#parsed, ...this.#ahead]);
+  }
+
+  /** Like `footprint`, but it may leave out what either method has returned before. */
+  addedFootprint(): Footprint | undefined {
+    if (this.#added === undefined) return this.footprint();
+    this.#parseAhead();
+    return footprintOf(this.#added.splice(0));
+  }
+
+  #parseAhead(): void {
+    while (!this.#hasEnded && this.#parsedBytes <= LOOK_AHEAD_BYTES_MAX) {
       const next = this.#parse();
-      if (next === undefined) break;
-      commands.push(next);
+      if (next === undefined) return;
+      this.#ahead.push(next);
     }
-    this.#parsed = commands.reverse();
-    return footprintOf([...this.taken, ...commands]);
   }
 
   clear(): void {
@@ -118,6 +140,7 @@ export class Input {
     this.#chunks = [];
     this.#firstChunk = 0;
     this.#parsed = [];
+    this.#ahead = [];
     this.#unparsedBytes = 0;
     this.#parsedBytes = 0;
     this.#beforeLogin = undefined;
@@ -134,6 +157,8 @@ export class Input {
         ? commandOf(parser)
         : refusedCommand(err(parser.errorText), result === Parsed.protocolError ? "last" : "read");
     this.#parsedBytes += command.bytes.length;
+    this.#hasEnded ||= command.kind === "last";
+    this.#added?.push(command);
     return command;
   }
 

@@ -1,6 +1,6 @@
 import { coverageProbe } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
-import { type Claim, footprintOf } from "../order/index.ts";
+import { type Claim, footprintOf, UNKNOWN_FOOTPRINT } from "../order/index.ts";
 import { errorFrame } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
 import type { Input } from "./input.ts";
@@ -20,7 +20,8 @@ export class PendingWrites {
   readonly #input: Input;
   /** When the client's last input arrived. It had not closed its connection before that. */
   #inputStamp = 0;
-  #claim: Claim | undefined;
+  /** Oldest first. Each further one covers the input that has arrived since the one before, so none is scanned twice. */
+  #claims: Claim[] = [];
   /** A failed wait does not reset this, so that a pipeline does not wait the longest time again for each round. */
   #heldSinceMs: number | undefined;
 
@@ -41,6 +42,7 @@ export class PendingWrites {
     const stamp = this.#inputStamp;
     const footprint = footprintOf(this.#input.taken);
     if (footprint === undefined) return true;
+    this.#renewIfOutdated();
     for (let claim = order.conflictOf(footprint, stamp); claim !== undefined || cancellations.isFull; ) {
       coverageProbe("proxy: write waits for an earlier one");
       this.#heldSinceMs ??= env.monotonicMs();
@@ -62,9 +64,16 @@ export class PendingWrites {
     return true;
   }
 
-  onInput(): void {
+  onInput(isOverdue: boolean): void {
     this.#inputStamp = this.#shared.order.nextStamp();
-    this.release();
+    if (!isOverdue) this.release();
+  }
+
+  onJobEnd(): void {
+    const [claim] = this.#claims;
+    // The claim of a client that has failed to log in must end.
+    if (claim !== undefined && this.#input.parser.unauthenticated) this.#replaceClaims(claim.isAbandoned);
+    else this.#renewIfOutdated();
   }
 
   /** A write has been sent, or the client has run out of commands. */
@@ -74,29 +83,33 @@ export class PendingWrites {
 
   /** The client may close its connection before the proxy can know. Writes that arrive from now on wait. */
   claimAsOverdue(): void {
-    if (this.#claim === undefined) this.#replaceClaim(this.#shared.order.nextStamp(), false);
+    const { order } = this.#shared;
+    const last = this.#claims.at(-1);
+    if (last !== undefined && (last.stamp >= this.#inputStamp || !order.isIndexed(last))) return;
+    const footprint = () => (last === undefined ? this.#input.footprint() : this.#input.addedFootprint());
+    this.#claims.push(order.claim(order.nextStamp(), false, footprint));
   }
 
   /** The client has closed its connection, at some time since its last input. */
   claimAsAbandoned(): void {
-    if (this.#claim?.isAbandoned !== true) this.#replaceClaim(this.#inputStamp, true);
-  }
-
-  /** Computes the claim's keys again. */
-  renew(): void {
-    if (this.#claim !== undefined) this.#replaceClaim(this.#claim.stamp, this.#claim.isAbandoned);
+    if (this.#claims[0]?.isAbandoned !== true) this.#replaceClaims(true);
   }
 
   release(): void {
-    const claim = this.#claim;
-    this.#claim = undefined;
-    if (claim !== undefined) this.#shared.order.release(claim);
+    if (this.#claims.length > 0) for (const claim of this.#claims.splice(0)) this.#shared.order.release(claim);
   }
 
-  #replaceClaim(stamp: number, isAbandoned: boolean): void {
+  /** The writes that arrived before the client's last input need not wait for it, and it may have to wait for them. */
+  #renewIfOutdated(): void {
+    if (this.#claims.length > 0 && (this.#claims[0] as Claim).stamp < this.#inputStamp) this.#replaceClaims(false);
+  }
+
+  #replaceClaims(isAbandoned: boolean): void {
     const { order } = this.#shared;
-    const previous = this.#claim;
-    this.#claim = order.claim(stamp, isAbandoned, () => this.#input.footprint());
-    if (previous !== undefined) order.release(previous);
+    const input = this.#input;
+    const previous = this.#claims;
+    const footprint = () => (isAbandoned && input.isTooLongToScan ? UNKNOWN_FOOTPRINT : input.footprint());
+    this.#claims = [order.claim(this.#inputStamp, isAbandoned, footprint)];
+    for (const claim of previous) order.release(claim);
   }
 }

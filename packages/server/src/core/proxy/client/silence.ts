@@ -34,9 +34,13 @@ export class Silence implements ConnectionCheck {
     this.#checkAtMs = isBlocked ? CHECK_MS : SLOW_MS;
   }
 
+  get isLost(): boolean {
+    return this.#idleAnswers >= this.#idleAnswersMax;
+  }
+
   /** `unconfirmedMsMax` is the deadline if the node cannot be asked. */
   isPastDeadline(unconfirmedMsMax: number): boolean {
-    return this.#idleAnswers >= this.#idleAnswersMax || this.ms - this.#progressAtMs >= unconfirmedMsMax;
+    return this.isLost || this.ms - this.#progressAtMs >= unconfirmedMsMax;
   }
 
   /** Returns true if the caller must ask the node now. */

@@ -277,7 +277,8 @@ export class Upstream implements LinkHandler, Watched {
     for (const reply of replies) this.onFrame(reply);
   }
 
-  onDeadline(silentMs: number): void {
+  onDeadline(silentMs: number, isPrecaution: boolean): void {
+    if (isPrecaution) return this.onClose();
     const { log, env, counts } = this.#shared;
     this.#timeouts += 1;
     counts.timeouts += 1;

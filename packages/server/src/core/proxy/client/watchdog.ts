@@ -31,7 +31,8 @@ export interface Watched extends Identity {
   /** The size of the commands that a hedge may have to send. */
   readonly jobBytes: number;
   onHedgeWon(hedge: Hedge): void;
-  onDeadline(silentMs: number): void;
+  /** `isPrecaution` says that nothing shows a fault: a blocked client waits at a node that cannot be asked. */
+  onDeadline(silentMs: number, isPrecaution: boolean): void;
 }
 
 /** Gives one exchange its deadline, and hedges it. Only an exchange that is in flight at a tick gets a watchdog. */
@@ -73,7 +74,7 @@ export class Watchdog {
     }
     silence.ms += elapsedMs;
     if (silence.isPastDeadline(exchange.options.isHandshake === true ? HANDSHAKE_MS_MAX : UNCONFIRMED_MS_MAX))
-      return this.#upstream.onDeadline(silence.ms);
+      return this.#upstream.onDeadline(silence.ms, this.#client.isBlocked && !silence.isLost);
     if (greeted !== undefined && silence.takeCheck()) target.site.choice.current?.check(greeted, silence);
     if (silence.ms >= SLOW_MS && this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
   }

@@ -38,12 +38,16 @@ const isRefusal = (reply: Frame | undefined): boolean =>
  */
 export type Verdict = "final" | "repeat" | "unknown";
 
-/** How a request is protected against running twice. A read needs no protection. */
-type Protection = "read" | "numbered" | "neverRepeated";
+/**
+ * How a request is protected against running twice. A read needs no protection. One that is `cancellable` is never
+ * repeated either, and has a number only so that it cannot run late.
+ */
+type Protection = "read" | "numbered" | "cancellable" | "neverRepeated";
 
 /** A session does not cover the local commands of a transaction, so one that is unrepeatable decides for all. */
 function protectionOf(commands: readonly Command[]): Protection {
-  if (commands.some(({ kind }) => kind === "unrepeatable")) return "neverRepeated";
+  if (commands.some(({ kind }) => kind === "unrepeatable"))
+    return commands.some(({ kind, mayWrite }) => mayWrite && kind !== "unrepeatable") ? "cancellable" : "neverRepeated";
   return commands.some(({ mayWrite }) => mayWrite) ? "numbered" : "read";
 }
 
@@ -83,12 +87,16 @@ export class Attempts {
 
   /** A shard runs a numbered request once, however long it takes, but a read each time. */
   get hedging(): ExchangeOptions["hedging"] {
-    if (this.#protection === "neverRepeated") return undefined;
+    if (!this.#isRepeatable) return undefined;
     return this.isNumbered || this.#commands.length === 0 ? "cheap" : "costly";
   }
 
   get isNumbered(): boolean {
-    return this.#protection === "numbered";
+    return this.#protection === "numbered" || this.#protection === "cancellable";
+  }
+
+  get #isRepeatable(): boolean {
+    return this.#protection === "numbered" || this.#protection === "read";
   }
 
   /** Whether an attempt can be sent at once. Otherwise the caller must run `prepare`. */
@@ -180,9 +188,10 @@ export class Attempts {
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") {
       this.isInDoubt = this.#protection !== "read";
-      if (this.#protection !== "neverRepeated") return this.#repeat(undefined);
+      if (this.#isRepeatable) return this.#repeat(undefined);
       if (this.#sessionRefusal !== undefined)
         return this.#unknown(`it cannot be repeated, because its session was refused with ${this.#sessionRefusal}`);
+      if (reply !== undefined && this.isNumbered) return this.#unknown(`the node replies ${lineOf(reply)}`);
       return reply === undefined ? this.#unknown("its node was lost, and it is not safe to repeat") : this.#final();
     }
     const { hasStandby } = this.#caller.shared.sites;

@@ -4,8 +4,8 @@
  * those keys wait.
  *
  * Invariants
- * - A write waits only for claims that are older than its client's input, and a client's claim is never older than its
- *   own input. So no clients wait for each other.
+ * - A write waits only for claims that are older than its client's input, and while it waits, its client has no such
+ *   claim itself. So no clients wait for each other.
  * - Without a claim, no key is looked at.
  *
  * It does not: decide when a client needs a claim, or cancel a write.

@@ -51,6 +51,8 @@ export class WriteOrder {
   readonly #toResume: Set<Resumable> = new Set();
   #isResuming = false;
   #stamp = 0;
+  /** No claim in `#unindexed` is older. */
+  #unindexedStampMin: number = Number.POSITIVE_INFINITY;
   #fastestWriteMs = 0;
   #fastestInTickMs: number = Number.POSITIVE_INFINITY;
 
@@ -69,7 +71,13 @@ export class WriteOrder {
   claim(stamp: number, isAbandoned: boolean, footprint: () => Footprint | undefined): Claim {
     const claim: Claim = { stamp, isAbandoned, waiters: new Set(), isReleased: false, footprint: undefined };
     this.#unindexed.set(claim, footprint);
+    this.#unindexedStampMin = Math.min(this.#unindexedStampMin, stamp);
     return claim;
+  }
+
+  /** Whether the claim's keys have been computed. */
+  isIndexed(claim: Claim): boolean {
+    return !this.#unindexed.has(claim);
   }
 
   /** Makes all writes on these keys wait, whenever they have arrived. Returns the function that ends this. */
@@ -99,7 +107,7 @@ export class WriteOrder {
 
   /** Whether any claim on a key is older than the stamp. */
   hasClaimsBefore(stamp: number): boolean {
-    if (this.#unindexed.size > 0) this.#index(stamp);
+    if (this.#unindexedStampMin < stamp) this.#index(stamp);
     return this.#all.length > 0 && (this.#all[0] as Claim).stamp < stamp;
   }
 
@@ -125,8 +133,12 @@ export class WriteOrder {
   }
 
   #index(beforeStamp: number): void {
+    this.#unindexedStampMin = Number.POSITIVE_INFINITY;
     for (const [claim, footprint] of this.#unindexed) {
-      if (claim.stamp >= beforeStamp) continue;
+      if (claim.stamp >= beforeStamp) {
+        this.#unindexedStampMin = Math.min(this.#unindexedStampMin, claim.stamp);
+        continue;
+      }
       this.#unindexed.delete(claim);
       claim.footprint = footprint();
       for (const claims of this.#listsOf(claim)) claims.splice(countBefore(claims, claim.stamp), 0, claim);
