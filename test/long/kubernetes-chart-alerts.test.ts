@@ -109,6 +109,7 @@ const FAULTS: Readonly<Record<string, readonly [a: Series, b?: Series]>> = {
   SherdCertificateUnusable: [{ sherd_tls_files_unusable: 1 }],
   SherdProxyNotReady: [{ sherd_proxy_ready: 0 }],
   SherdProxyOutcomeUnknown: [{ sherd_proxy_indeterminate_total: GROWING }],
+  SherdProxyClientsTimeOut: [{ sherd_proxy_abandoned_wait_seconds_total: GROWING }],
   SherdProxyAtLimit: [{ sherd_proxy_evicted_clients_total: GROWING }],
 };
 

@@ -422,6 +422,12 @@ groups:
         annotations:
           summary: The proxy {{ $labels.instance }} could not learn the outcome of writes
           description: Its clients got INDETERMINATE. If they sent those writes again, the writes may have taken effect twice.
+      - alert: SherdProxyClientsTimeOut
+        expr: increase(sherd_proxy_abandoned_wait_seconds_total[10m]) >= 0.2
+        labels: { severity: warning }
+        annotations:
+          summary: Clients of the proxy {{ $labels.instance }} have stopped waiting for writes or pops
+          description: Resent writes may have run twice, and popped elements may be lost. The proxy's log names clients and their waits. Raise their timeouts.
       - alert: SherdProxyAtLimit
         expr: increase(sherd_proxy_connections_rejected_total[5m]) > 0 or increase(sherd_proxy_evicted_clients_total[5m]) > 0
         for: 5m
