@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type SherdProcess, sherd } from "@sherd/testkit";
 import type { Redis } from "ioredis";
-import { isOlderLevel, LEVEL_4, LEVEL_NEWEST, LEVELS } from "sherd/core/base";
+import { isFrozenLevel, LEVEL_4, LEVEL_NEWEST, LEVELS } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { type Answer, startSingleNode } from "../harness/single-node.ts";
 
@@ -162,7 +162,7 @@ test("a data directory of level 3 with moved slots opens whole, and the backup o
   await expectAnswers(redis, inAnyOrder("hkeys", answers));
 });
 
-const ARCHIVED_LEVELS = LEVELS.filter((level) => level >= LEVEL_4 && isOlderLevel(level));
+const ARCHIVED_LEVELS = LEVELS.filter((level) => level >= LEVEL_4 && isFrozenLevel(level));
 
 test.each(ARCHIVED_LEVELS)(
   "a data directory of level %i opens whole, and stays so after the upgrade",

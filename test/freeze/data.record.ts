@@ -17,6 +17,23 @@ const FAR_MS = Date.UTC(2200, 0);
 const DATABASES = [0, 1, 2, 5];
 const NUMBERS = Array.from({ length: 200 }, (_, at) => `${at}`);
 const LIBRARY = "#!lua name=frozen\nredis.register_function('answer', function() return 42 end)";
+/** They ask for no scores, which depend on how the documents are divided among shards. */
+const SEARCHES: readonly Answer["command"][] = [
+  ...["@t:{odd} @n:[5 +inf]", "@s:runs", '"running dogs"', "@g:[3 0 200 km]"].map((query): Answer["command"] => [
+    "ft.search",
+    "frozen",
+    query,
+    "sortby",
+    "n",
+    "return",
+    "2",
+    "t",
+    "s",
+  ]),
+  ["ft.search", "frozen", "*=>[KNN 3 @v $v]", "params", "2", "v", "AAAA", "sortby", "n", "nocontent", "dialect", "2"],
+  ["ft.search", "live", "@t:{y}", "sortby", "n"],
+  ["ft._list"],
+];
 
 async function send(redis: Redis, ...lines: readonly string[]): Promise<void> {
   for (const line of lines) await redis.call(...(line.split(" ") as [string]));
@@ -54,11 +71,33 @@ async function fill(redis: Redis, database: number): Promise<void> {
 
 /** So many documents make the shards write segments. Most are deleted again, which keeps the answers small. */
 async function createIndex(redis: Redis): Promise<void> {
-  await send(redis, "ft.create frozen prefix 1 indexed: schema t tag n numeric sortable");
+  const vector = "v vector flat 6 type float32 dim 1 distance_metric l2";
+  await send(redis, `ft.create frozen prefix 1 indexed: schema t tag n numeric sortable s text g geo ${vector}`);
   const keys = Array.from({ length: 30_000 }, (_, at) => `indexed:${at}`);
-  await Promise.all(keys.map((key, at) => redis.hset(key, "t", at % 2 === 0 ? "even" : "odd", "n", at)));
+  const fieldsOf = (at: number) => ({
+    t: at % 2 === 0 ? "even" : "odd",
+    n: at,
+    ...(at < 20 && { s: at % 3 === 0 ? "running dogs" : "dogs run", g: `${at},0`, v: Buffer.of(0, 0, at, 0x41) }),
+  });
+  await Promise.all(keys.map((key, at) => redis.hset(key, fieldsOf(at))));
   await send(redis, "ft.search frozen * limit 0 0");
   await redis.del(keys.slice(20));
+}
+
+/** These changes of definitions and documents, and a numbered message, are in the archive's segments. */
+async function changeIndexes(redis: Redis): Promise<void> {
+  await send(
+    redis,
+    "select 0",
+    'json.mset {a}doc $ {"n":1,"t":["x","y"]} {b}doc $ {"n":2,"t":["y"]}',
+    "ft.create documents on json prefix 2 {a}doc {b}doc schema $.n as n numeric",
+    "ft.alter documents schema add $.t[*] as t tag",
+    "ft.aliasadd live documents",
+    "ft.create dropped schema t tag",
+    "ft.dropindex dropped",
+    "hset indexed:6 t odd",
+  );
+  await redis.eval("redis.call('mset', KEYS[1], 1, KEYS[2], 1) redis.call('publish', 'c', 'm')", 2, "{a}m", "{b}m");
 }
 
 /** Level 4 misreads these filters, and a later level may refuse them. */
@@ -136,7 +175,7 @@ async function answersOf(redis: Redis): Promise<Answer[]> {
   for (const database of DATABASES) {
     await redis.select(database);
     const commands: Answer["command"][] = [["dbsize"], ["fcall", "answer", "0"]];
-    if (database === 0) commands.push(["ft.search", "frozen", "@t:{odd} @n:[5 +inf]", "sortby", "n"]);
+    if (database === 0) commands.push(...SEARCHES);
     for (const key of await redis.keys("*")) commands.push(...(await readsOf(redis, key)));
     for (const command of commands) answers.push({ database, command, reply: await redis.call(...command) });
   }
@@ -185,6 +224,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   await exceedCeiling(redis);
   await fenceAndOpen(redis);
   await scanInPages(redis);
+  await changeIndexes(redis);
   await fill(redis, 1);
   await succeed("cluster", "reshard", "--shards", "3", "--wait", ...http);
   await succeed("cluster", "verify", ...http);
@@ -201,7 +241,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   await succeed("backup", join(directory, "continuous"), "--verify");
 
   // A restart must replay these entries, whatever the store has flushed so far.
-  await send(redis, "select 0");
+  await send(redis, "select 0", "hset indexed:8 t odd", "del indexed:9");
   await useFilters(redis);
   await storeScore(redis);
   save("last.json", await answersOf(redis));

@@ -1,7 +1,15 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { brotliCompressSync } from "node:zlib";
 import { test } from "vitest";
-import { LEVEL_NEWEST, latin1, PAGING, requestLimitsAt } from "../../packages/server/src/core/base/index.ts";
+import {
+  firstLevelOf,
+  LEVEL_NEWEST,
+  latin1,
+  NEWEST_RULES,
+  PAGING,
+  type Rule,
+  requestLimitsAt,
+} from "../../packages/server/src/core/base/index.ts";
 import { allCommands, commandsByOpcode } from "../../packages/server/src/core/execution/commands/index.ts";
 import { Opcode } from "../../packages/server/src/core/execution/state-machine/index.ts";
 import { replay } from "../../packages/server/src/core/execution/state-machine/testing/replay.ts";
@@ -9,6 +17,7 @@ import type { ShardLimits } from "../../packages/server/src/core/execution/state
 import { chunkedJson, conflicts, scores } from "./level-5-workloads.ts";
 import { fences } from "./level-6-workloads.ts";
 import { loadedScripts, pagedScans, publishingScripts, wrappedCounters } from "./level-7-workloads.ts";
+import { bufferedPages, indexDefinitions, numberedMessages } from "./level-8-workloads.ts";
 import { ceiling, functionsAndPayloads, jsonPaths, operations, scripts } from "./picked-workloads.ts";
 import { batches, randomCommands } from "./random-workloads.ts";
 import { Recorder } from "./recorder.ts";
@@ -51,7 +60,12 @@ function writeOpcodes(): void {
   writeFileSync(`${EXECUTION}/state-machine/golden/opcodes.txt`, internal.sort().join(""));
 }
 
-test.skipIf(existsSync(FILE))(`records the opcodes and ${FILE}`, ({ task }) => {
+function writeRules(): void {
+  const lines = (Object.keys(NEWEST_RULES) as Rule[]).map((rule) => `${firstLevelOf(rule)} ${rule}\n`);
+  writeFileSync("packages/server/src/core/base/golden/rules.txt", lines.sort().join(""));
+}
+
+test.skipIf(existsSync(FILE))(`records the opcodes, the rules and ${FILE}`, ({ task }) => {
   const logs = [
     ...record("the ceiling, a full disk and evictions", ceiling),
     ...record("large writes and log operations", operations),
@@ -67,11 +81,15 @@ test.skipIf(existsSync(FILE))(`records the opcodes and ${FILE}`, ({ task }) => {
     ...record("paged scans", pagedScans),
     ...record("scripts that publish", publishingScripts),
     ...record("counters that wrap around", wrappedCounters, 2),
+    ...record("definitions of indexes", indexDefinitions, 2),
+    ...record("numbered messages", numberedMessages, 2),
+    ...record("scans of buffered pages", bufferedPages),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),
   ];
   const commands = allCommands.map(({ name }) => name).sort();
   const limits = { requests: requestLimitsAt(LEVEL_NEWEST), paging: PAGING };
   if (task.result?.errors !== undefined) throw new Error("A workload has missed its case, so nothing was written.");
   writeOpcodes();
+  writeRules();
   writeFileSync(FILE, brotliCompressSync(JSON.stringify({ logs, commands, limits })));
 });

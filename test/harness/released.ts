@@ -3,24 +3,27 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "./external-programs.ts";
 
-/** The commit of each release (docs/formats/README.md). Each of these releases supports a rolling upgrade. */
-const COMMITS = {
-  "0.1.0": "8043f34",
-  "0.2.0": "e6fd413f",
-  "0.3.0": "a9667c37",
-  "0.4.0": "ef53bb8c",
-  "0.5.0": "646d9a7e",
-  "0.6.0": "4d88427a",
-  "0.7.0": "e0600e5e",
+/** The commit and the format level of each release (docs/formats/README.md). Each supports a rolling upgrade. */
+const HISTORY = {
+  "0.1.0": { commit: "8043f34", level: 1 },
+  "0.2.0": { commit: "e6fd413f", level: 2 },
+  "0.3.0": { commit: "a9667c37", level: 3 },
+  "0.4.0": { commit: "ef53bb8c", level: 4 },
+  "0.5.0": { commit: "646d9a7e", level: 5 },
+  "0.6.0": { commit: "4d88427a", level: 6 },
+  "0.7.0": { commit: "e0600e5e", level: 7 },
+  "0.8.0": { commit: "9a9572e8", level: 8 },
 } as const;
-export type Release = keyof typeof COMMITS;
-export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as Release;
+export type Release = keyof typeof HISTORY;
+export const RELEASES = Object.keys(HISTORY) as readonly Release[];
+export const LAST_RELEASE = RELEASES.at(-1) as Release;
+export const levelOf = (release: Release): number => HISTORY[release].level;
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const INSTALL = 'import("./scripts/prepare.mjs").then(({ prepare }) => prepare())';
 
 /** Returns whether the git history contains the releases. A shallow clone, which is common in CI, does not. */
 export async function historyHasRelease(): Promise<boolean> {
-  return (await run("git", ["cat-file", "-e", `${COMMITS["0.1.0"]}^{commit}`], { cwd: ROOT })).code === 0;
+  return (await run("git", ["cat-file", "-e", `${HISTORY["0.1.0"].commit}^{commit}`], { cwd: ROOT })).code === 0;
 }
 
 /** Returns the path of a release's `sherd` executable. The first call builds it from the git history and caches it. */
@@ -33,7 +36,7 @@ export async function releasedSherd(release: Release = "0.1.0"): Promise<string>
   rmSync(beside, { recursive: true, force: true });
   mkdirSync(beside, { recursive: true });
   const archive = `${beside}.tar`;
-  await must("git", ["archive", "--output", archive, COMMITS[release]], ROOT);
+  await must("git", ["archive", "--output", archive, HISTORY[release].commit], ROOT);
   await must("tar", ["xf", archive, "-C", beside], ROOT);
   rmSync(archive);
   await must(process.execPath, ["-e", INSTALL], beside);

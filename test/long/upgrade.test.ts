@@ -2,15 +2,16 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";
-import { LEVEL_NEWEST } from "sherd/core/base";
+import { isOlderLevel, LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { Asker } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { Counters } from "../harness/counters.ts";
 import { run } from "../harness/external-programs.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
-import { historyHasRelease, type Release, releasedSherd } from "../harness/released.ts";
+import { historyHasRelease, levelOf, RELEASES, type Release, releasedSherd } from "../harness/released.ts";
 import { Rows } from "../harness/rows.ts";
+import { expectUpgradeAndRestore } from "../harness/upgrade-and-restore.ts";
 import { expectEqualReplicas, verify } from "../harness/verify.ts";
 import { eventually } from "../harness/wait.ts";
 
@@ -113,22 +114,15 @@ class Upgrade {
   }
 }
 
-const RELEASES = [
-  { release: "0.1.0", tooOld: /start the version that the other nodes run on the same directory/ },
-  { release: "0.2.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
-  { release: "0.3.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
-  { release: "0.4.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
-  { release: "0.5.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
-  { release: "0.6.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
-  { release: "0.7.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
-] as const;
+const OF_OLDER_LEVELS = RELEASES.filter((release) => isOlderLevel(levelOf(release)));
+const OF_THIS_LEVEL = RELEASES.filter((release) => !OF_OLDER_LEVELS.includes(release));
 /** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };
 
-test.for(RELEASES)(
-  "a cluster of $release is upgraded under load, rolls back, loses a node, and finishes the upgrade",
+test.for(OF_OLDER_LEVELS)(
+  "a cluster of %s is upgraded under load, rolls back, loses a node, and finishes the upgrade",
   LIMIT,
-  async ({ release, tooOld }, { skip }) => {
+  async (release, { skip }) => {
     if (!(await historyHasRelease())) skip("not run: this clone has no history");
     const upgrade = await Upgrade.begin(release);
     const { cluster } = upgrade;
@@ -177,7 +171,9 @@ test.for(RELEASES)(
     // again.
     upgrade.choose("node-3", "old");
     expect((await cluster.spawn("node-3").exited).code).toBe(3);
-    expect(cluster.output("node-3")).toMatch(tooOld);
+    expect(cluster.output("node-3")).toMatch(
+      release === "0.1.0" ? /start the version that the other nodes run on the same directory/ : /SHERD_LEVEL_TOO_LOW/,
+    );
     await upgrade.restart("node-3", "new");
 
     // The old version refuses an upgraded directory and leaves it unchanged.
@@ -200,3 +196,32 @@ test.for(RELEASES)(
     await upgrade.end();
   },
 );
+
+test.for(OF_THIS_LEVEL)(
+  "a cluster of %s is upgraded under load, and rolls back even after --finish",
+  LIMIT,
+  async (release, { skip }) => {
+    if (!(await historyHasRelease())) skip("not run: this clone has no history");
+    const upgrade = await Upgrade.begin(release);
+    const { cluster } = upgrade;
+    for (const version of ["new", "old"] as const) {
+      for (const name of cluster.names) {
+        await upgrade.restart(name, version, name === "node-2" ? "SIGKILL" : "SIGTERM");
+        await upgrade.writeAcrossShards();
+        if (name === "node-2") await expectEqualReplicas(cluster);
+      }
+      expect(await upgrade.ask("--finish")).toMatchObject({ code: 0 });
+      expect(await upgrade.backUp(release)).toMatchObject({
+        code: 0,
+        output: expect.stringContaining("a snapshot of"),
+      });
+    }
+    await upgrade.end();
+  },
+);
+
+// The suite `upgrade-and-restore` starts from the last release, which may already have the newest level.
+test("backups and archives are restored across an upgrade that raises the level", LIMIT, async ({ skip }) => {
+  if (!(await historyHasRelease())) skip("not run: this clone has no history");
+  await expectUpgradeAndRestore(OF_OLDER_LEVELS.at(-1) as Release);
+});

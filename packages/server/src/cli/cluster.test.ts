@@ -85,7 +85,7 @@ test("--finish sends the lost nodes to one node, and waits until the level is en
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
   expect([code, out.split("\n").at(-2)]).toEqual([
     0,
-    `Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded.`,
+    `Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded to a release with a lower level.`,
   ]);
   expect((await runCli(register, [...flags, "--finish"])).code).toBe(0);
   expect(asked).toHaveLength(1);

@@ -87,7 +87,7 @@ async function finish(client: AdminClient, without: readonly string[]): Promise<
 }
 
 const VERDICTS = {
-  finished: [`Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded.`],
+  finished: [`Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded to a release with a lower level.`],
   blocked: [`Format level ${LEVEL_NEWEST} cannot be enabled yet:`],
   finishing: [`Format level ${LEVEL_NEWEST} is being enabled. ${LATER}`],
   ready: [

@@ -22,8 +22,8 @@ const has = ({ options }: Command, flag: string): boolean => options.some(({ lon
 const namesWhere = (holds: (command: Command) => boolean): string[] =>
   [...commands].flatMap(([name, command]) => (holds(command) ? [name] : [])).sort();
 
-test("every command and flag of 0.7.0 still exists, and takes a value if it did", () => {
-  const released = [...textOf("testing/commands-0.7.0.txt").matchAll(/^([a-z -]+):(.*)$/gm)];
+test("every command and flag of the last release still exists, and takes a value if it did", () => {
+  const released = [...textOf("testing/released-commands.txt").matchAll(/^([a-z -]+):(.*)$/gm)];
   expect(released.length).toBeGreaterThan(44);
   const missing = released.flatMap(([, name = "", flags = ""]) => {
     const now = commands.get(name)?.options.map((option) => `${option.long}${option.required ? "=" : ""}`);

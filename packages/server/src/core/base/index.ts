@@ -50,6 +50,7 @@ export * from "./ids.ts";
 export { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
 export * from "./large-requests.ts";
 export {
+  isFrozenLevel,
   isOlderLevel,
   LEVEL_1,
   LEVEL_2,

@@ -3,7 +3,7 @@ import { LEVEL_NEWEST, type Level } from "./level.ts";
 
 /**
  * The format level from which each rule holds. Code asks for a rule by its name instead of comparing levels. A rule of a
- * released level never changes, and a new rule gets the unreleased level.
+ * released level never changes, and a new rule needs an unreleased level.
  */
 const FIRST_LEVELS = {
   // Level 2

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { isOlderLevel } from "../../base/index.ts";
+import { isFrozenLevel } from "../../base/index.ts";
 import { allCommands, type CommandSpec, commandByOpcode, commandsByOpcode, FAMILIES } from "./index.ts";
 
 const named = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]);
@@ -8,7 +8,7 @@ const internal = commandsByOpcode.filter(({ family }) => family === "internal");
 
 test("the opcodes of released levels never change, and a new command does not claim such a level", () => {
   const released = [...named, ...internal]
-    .filter(({ opcode, level }) => opcode > 0 && isOlderLevel(level))
+    .filter(({ opcode, level }) => opcode > 0 && isFrozenLevel(level))
     .sort((left, right) => left.opcode - right.opcode)
     .map(({ opcode, name, level }) => `${opcode} ${name} ${level}`);
   expect(released).toEqual(

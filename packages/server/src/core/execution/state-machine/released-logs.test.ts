@@ -3,7 +3,7 @@ import { brotliDecompressSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import {
   ELEMENT_BYTES_MAX,
-  isOlderLevel,
+  isFrozenLevel,
   LEVEL_3,
   LEVELS,
   latin1Bytes,
@@ -40,7 +40,7 @@ interface Log {
  * The hashes include each command's exact charges, because a higher charge could make an acknowledged write fail when it
  * is replayed. If a test fails, the change needs a named rule: a released level must not change.
  */
-describe.each(LEVELS.filter((level) => level >= LEVEL_3 && isOlderLevel(level)))("level %i", (level) => {
+describe.each(LEVELS.filter((level) => level >= LEVEL_3 && isFrozenLevel(level)))("level %i", (level) => {
   const golden = JSON.parse(
     brotliDecompressSync(readFileSync(new URL(`golden/level-${level}-log.json.br`, import.meta.url))).toString(),
   ) as { logs: Log[]; commands: string[]; limits: object };

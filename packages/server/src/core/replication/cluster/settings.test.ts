@@ -16,6 +16,7 @@ const RELEASED = {
   5: "",
   6: "readOnly",
   7: "pagedScans respPortMode closeWhenCutOff replicaCopyRate",
+  8: "",
 };
 
 test.each(Object.keys(RELEASED).map(Number))("at level %i, exactly the settings of its release are stored", (level) => {
