@@ -14,7 +14,7 @@ const HAS_HOST = /^([a-z]+:|\/\/)/;
 const anchorsByText = new Map<string, (string | null)[]>();
 
 function anchorsOf(md: MarkdownRenderer, file: string): (string | null)[] {
-  const text = textOf(file);
+  const text = withSections(textOf(file), file);
   const anchors =
     anchorsByText.get(text) ??
     md
