@@ -25,8 +25,11 @@ echo "$call" >> changes`;
 
 const STEPS = [
   "npm publish ./sherd-client-1.2.3.tgz --provenance --access public",
-  "docker load --input image.tar",
-  "docker push ghcr.io/owner/name:1.2.3",
+  "docker load --input image-amd64.tar",
+  "docker push ghcr.io/owner/name:1.2.3-amd64",
+  "docker load --input image-arm64.tar",
+  "docker push ghcr.io/owner/name:1.2.3-arm64",
+  "docker buildx imagetools create --tag ghcr.io/owner/name:1.2.3 ghcr.io/owner/name:1.2.3-amd64 ghcr.io/owner/name:1.2.3-arm64",
   "helm push sherd-chart-1.2.3.tgz oci://ghcr.io/owner/charts",
   "npm publish ./sherd-1.2.3.tgz --provenance --access public",
   "gh release create v1.2.3 *",

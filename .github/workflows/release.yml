@@ -28,12 +28,41 @@ jobs:
       - run: bash .ci/pack-release "$TAG" "$RUNNER_TEMP/release"
         env:
           TAG: ${{ github.event_name == 'push' && github.ref_name || '--dry-run' }}
-      - run: bash .ci/pack-image "$RUNNER_TEMP/release"
       - uses: actions/upload-artifact@v4
         with:
           name: release
           path: ${{ runner.temp }}/release
           overwrite: true
+  # Each image is built and started on a machine of its own architecture.
+  image:
+    needs: pack
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ needs.pack.outputs.node }}
+      - run: bash .ci/pack-image "$RUNNER_TEMP/image"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-image-${{ matrix.runner }}
+          path: ${{ runner.temp }}/image
+          overwrite: true
+  wasm:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    container: rust:1-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: bash .ci/check-wasm
   # This job finds out before the hours of tests whether npm trusts the workflow.
   check-npm:
     needs: pack
@@ -105,7 +134,7 @@ jobs:
       - run: npm ci
       - run: npm run -s soak -- --release --skip-manual --merge | tee -a "$GITHUB_STEP_SUMMARY"
   publish:
-    needs: [pack, ci, soak, verdict]
+    needs: [pack, image, wasm, ci, soak, verdict]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -122,7 +151,8 @@ jobs:
           node-version: ${{ needs.pack.outputs.node }}
       - uses: actions/download-artifact@v5
         with:
-          name: release
+          pattern: release*
+          merge-multiple: true
           path: ${{ runner.temp }}/release
       - run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
