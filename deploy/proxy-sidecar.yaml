@@ -1,4 +1,5 @@
 # An application with the proxy as a sidecar, for the Helm release `db` in the namespace `prod`. See docs/run/proxy.md
+# It needs Kubernetes 1.29 or later, where native sidecars are enabled by default.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

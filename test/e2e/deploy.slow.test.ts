@@ -15,6 +15,7 @@ import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
 import { DRAIN_MS_MAX, RESERVED_DESCRIPTORS } from "../../packages/server/src/daemon/proxy/limits.ts";
 import { parseClusterFile } from "../../packages/server/src/planning/index.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { ActivatedProxy } from "../harness/activated-proxy.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { askRaw } from "../harness/proxy.ts";
 import { eventually } from "../harness/wait.ts";
@@ -199,26 +200,23 @@ test("the template unit differs from the plain one only in the node's name", () 
   });
 });
 
-test("the unit's proxy serves on its socket, and has the time and the descriptors that it needs", async () => {
-  const proxyUnit = unitOf("sherd-proxy.service");
-  const cluster = await TestCluster.start({ nodes: 1, preset: "redis" });
-  const [port] = await freePorts(1);
-  const [variable, value = ""] = (JSON.parse(proxyUnit.get("Environment") ?? "") as string).split("=");
-  const [, ...args] = (proxyUnit.get("ExecStart") ?? "")
-    .replace(`$${variable}`, value)
-    .replace(":6379", `:${port}`)
-    .replace(`/run/${proxyUnit.get("RuntimeDirectory")}`, cluster.directory)
-    .split(" ");
-  const proxy = new SherdProcess(args, ["env", `SHERD_URL=redis://127.0.0.1:${cluster.firstNode.respPort}`]);
-  onTestFinished(async () => {
-    await proxy.signal("SIGKILL");
-  });
-  await eventually("the proxy", 60_000, () => proxy.output.includes("listening on") || undefined);
-  expect(await askRaw({ path: join(cluster.directory, "redis.sock") }, "INCR visits")).toBe(":1");
-  expect(await proxy.signal("SIGTERM")).toEqual({ code: 0, signal: null });
-  expect(Number(proxyUnit.get("TimeoutStopSec")) * 1_000).toBeGreaterThan(DRAIN_MS_MAX);
-  expect(Number(proxyUnit.get("LimitNOFILE"))).toBeGreaterThan(2 * PROXY_LIMITS.clientsMax + RESERVED_DESCRIPTORS);
-});
+test.runIf(process.platform === "linux")(
+  "the unit's proxy serves on its socket, and has the time and the descriptors that it needs",
+  async () => {
+    const proxyUnit = unitOf("sherd-proxy.service");
+    const cluster = await TestCluster.start({ nodes: 1, preset: "redis" });
+    const [variable, value = ""] = (proxyUnit.get("Environment") ?? "").split("=");
+    const [, ...args] = (proxyUnit.get("ExecStart") ?? "").replace(`$${variable}`, value).trim().split(" ");
+    const socket = { path: join(cluster.directory, "redis.sock") };
+    const variables = ["env", `SHERD_URL=redis://127.0.0.1:${cluster.firstNode.respPort}`];
+    await new ActivatedProxy([socket], args, variables).logged("listening on");
+    expect(await askRaw(socket, "INCR visits")).toBe(":1");
+    // systemd would remove such a directory at every restart, together with the socket in it.
+    expect(proxyUnit.has("RuntimeDirectory")).toBe(false);
+    expect(Number(proxyUnit.get("TimeoutStopSec")) * 1_000).toBeGreaterThan(DRAIN_MS_MAX);
+    expect(Number(proxyUnit.get("LimitNOFILE"))).toBeGreaterThan(2 * PROXY_LIMITS.clientsMax + RESERVED_DESCRIPTORS);
+  },
+);
 
 test.for([
   "sherd.service",
@@ -228,12 +226,14 @@ test.for([
   "sherd-archive.service",
   "sherd-standby.service",
   "sherd-proxy.service",
+  "sherd-proxy.socket",
 ])("systemd knows every word of %s", (name, { skip }) => {
   const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, name);
-  // systemd-analyze also checks that the program exists.
-  writeFileSync(path, textOf(name).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
+  // systemd-analyze also checks that the program and the required units exist.
+  for (const file of name.startsWith("sherd-proxy.") ? ["sherd-proxy.service", "sherd-proxy.socket"] : [name])
+    writeFileSync(join(directory, file), textOf(file).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
   const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
   if (verified.error !== undefined) skip("not run: systemd-analyze is not here");
   expect(verified).toMatchObject({ status: 0, stdout: "", stderr: "" });

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
-import type { ClientAddress } from "../../front/proxy/index.ts";
+import type { ClientAddress, InheritedSocket } from "../../front/proxy/index.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { addressText, HOST_DEFAULT } from "../../remote/address.ts";
 
@@ -29,6 +29,9 @@ export function parseClientAddress(text: string, source: string): ClientAddress 
 
 export const clientAddressText = (address: ClientAddress): string =>
   "path" in address ? UNIX_PREFIX + address.path : addressText(address);
+
+export const inheritedSocketText = ({ tcp, label }: InheritedSocket): string =>
+  `${tcp === undefined ? "a Unix socket" : addressText(tcp)} (${label})`;
 
 /** Returns a host at which a client on this machine reaches a port that listens on `host`. */
 export const reachableHost = (host: string): string => (host === "0.0.0.0" || host === "::" ? HOST_DEFAULT : host);

@@ -13,9 +13,17 @@ import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
 import { withTimeout } from "../timeout.ts";
 import { NodeTls } from "../tls.ts";
 import { VERSION } from "../version.ts";
-import { clientAddressText, type TcpAddress } from "./addresses.ts";
+import { clientAddressText, inheritedSocketText, type TcpAddress } from "./addresses.ts";
 import type { ProxyConfig, SiteConfig } from "./config.ts";
-import { DRAIN_MS_MAX, HTTP_CONNECTIONS_MAX, KEEPALIVE_MS, PASSWORD_CHECK_MS_MAX, REFUSALS_MAX } from "./limits.ts";
+import {
+  DRAIN_MS_MAX,
+  HANDOVER_LINGER_MS,
+  HTTP_CONNECTIONS_MAX,
+  KEEPALIVE_MS,
+  PASSWORD_CHECK_MS_MAX,
+  REFUSALS_MAX,
+  SHORT_CONNECTION_MS_MAX,
+} from "./limits.ts";
 
 export class RunningProxy {
   /** The addresses for clients, with the ports that were bound. */
@@ -107,8 +115,7 @@ export class RunningProxy {
   async stop(): Promise<boolean> {
     this.#state = "stopping";
     const socketsClosed = this.#ports.stopListening();
-    this.#core.beginShutdown();
-    await withTimeout(DRAIN_MS_MAX, Promise.all([this.#drained.promise, socketsClosed]));
+    await withTimeout(DRAIN_MS_MAX, this.#drain(socketsClosed));
     const { isDrained, status } = this.#core;
     if (!isDrained) {
       const message = `clients are cut off after ${DRAIN_MS_MAX / 1_000} s, and the outcome of their last commands is unknown`;
@@ -116,6 +123,17 @@ export class RunningProxy {
     }
     await this.#close(socketsClosed);
     return isDrained;
+  }
+
+  async #drain(socketsClosed: Promise<void>): Promise<void> {
+    // A client that has just connected may not have sent its first command yet, and would not try again.
+    await withTimeout(SHORT_CONNECTION_MS_MAX, this.#ports.recentConnectionsClosed(SHORT_CONNECTION_MS_MAX));
+    this.#ports.endHandshakes();
+    this.#core.beginShutdown();
+    await this.#drained.promise;
+    if (this.#config.inherited.length === 0) return await socketsClosed;
+    await this.#ports.repliesWritten();
+    await withTimeout(HANDOVER_LINGER_MS, socketsClosed);
   }
 
   get #reliesOnPasswords(): boolean {
@@ -129,7 +147,7 @@ export class RunningProxy {
   }
 
   async #listen(): Promise<void> {
-    const { site, standby, listen, http, clientsMax, bufferBytesMax } = this.#config;
+    const { site, standby, listen, inherited, http, clientsMax, bufferBytesMax } = this.#config;
     this.#tick();
     // If no node replies in time, listening is still safe, because nodes demand a password from the proxy's clients.
     if (this.#reliesOnPasswords) await withTimeout(PASSWORD_CHECK_MS_MAX, this.#passwordsChecked.promise);
@@ -149,8 +167,11 @@ export class RunningProxy {
         },
       });
     }
+    // These come last, so that their clients keep waiting for the next proxy if this one cannot start.
+    for (const socket of inherited) await this.#ports.adopt(socket);
     this.#state = "serving";
-    this.#log("info", `listening on ${this.addresses.map(clientAddressText).join(", ")}`, {
+    const places = [...this.addresses.map(clientAddressText), ...inherited.map(inheritedSocketText)];
+    this.#log("info", `listening on ${places.join(", ")}`, {
       version: VERSION,
       nodes: site.seeds.map(addressText),
       ...(standby !== undefined && { standby: standby.seeds.map(addressText) }),

@@ -1,7 +1,7 @@
 /** Turns a proxy's settings into what it runs with, and refuses those that contradict each other. */
 import { SherdError } from "../../core/base/index.ts";
 import { PROXY_LIMITS, type ProxySite } from "../../core/proxy/index.ts";
-import type { ClientAddress, DetailsAccess } from "../../front/proxy/index.ts";
+import type { ClientAddress, DetailsAccess, InheritedSocket } from "../../front/proxy/index.ts";
 import { AMPLE_OPEN_FILES, openFilesMax } from "../../platform/descriptors.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { addressText, type ClientTls, HOST_DEFAULT } from "../../remote/address.ts";
@@ -21,6 +21,7 @@ export interface ProxyConfig {
   readonly site: SiteConfig;
   readonly standby: SiteConfig | undefined;
   readonly listen: readonly ClientAddress[];
+  readonly inherited: readonly InheritedSocket[];
   readonly socketMode: number;
   readonly tls: TlsSettings["clients"];
   readonly http: (TcpAddress & { readonly details: DetailsAccess }) | undefined;
@@ -40,38 +41,41 @@ export interface ConfigContext {
   readonly label: Label;
   readonly warn: (text: string) => void;
   readonly listenDefault: string;
+  /** The sockets of a service manager. If there are any, the proxy opens none of its own for clients. */
+  readonly inherited?: readonly InheritedSocket[];
   /** The credentials that apply if neither the settings nor a URL has any. */
   readonly fallback?: { readonly user?: string | undefined; readonly password?: string | undefined };
 }
 
 const MIB = 1024 * 1024;
 const SOCKET_MODE_DEFAULT = 0o600;
+const SOCKET_UNIT_OPTIONS = { listen: "ListenStream=", socketMode: "SocketMode=" } as const;
 
 const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INVALID", detail);
 
 /** Throws SHERD_CONFIG_INVALID or SHERD_TLS_CERTIFICATE. */
 export async function proxyConfigOf(settings: ProxySettings, context: ConfigContext): Promise<ProxyConfig> {
-  const { label } = context;
+  const { label, inherited = [] } = context;
   const { standbyUrl, bufferMib, maxPauseSeconds } = settings;
-  const listen = [settings.listen ?? context.listenDefault]
-    .flat()
-    .map((text) => parseClientAddress(text, label("listen")));
-  const ports = listen.filter((address) => "port" in address);
-  checkUnused(settings, ports.length, listen.length - ports.length, label);
+  const listen = ownAddresses(settings, context);
+  const ports = [...listen.filter((address) => "port" in address), ...inherited.flatMap(({ tcp }) => tcp ?? [])];
+  checkUnused(settings, ports.length, listen.length + inherited.length - ports.length, label);
   // A file that is a pipe can be read only once, so both sites share the result.
   let files: ClientTls | undefined;
   const tlsFiles = (): ClientTls => (files ??= readClientTls(settings, context.warn));
   const site = siteOf(settings.url, label("url"), settings, context, tlsFiles);
   const standby =
     standbyUrl === undefined ? undefined : siteOf(standbyUrl, label("standbyUrl"), settings, context, tlsFiles);
-  checkNoLoop(ports, site, label("url"), label);
-  if (standby !== undefined) checkNoLoop(ports, standby, label("standbyUrl"), label);
+  const listenOption = inherited.length === 0 ? label("listen") : SOCKET_UNIT_OPTIONS.listen;
+  checkNoLoop(ports, site, label("url"), listenOption);
+  if (standby !== undefined) checkNoLoop(ports, standby, label("standbyUrl"), listenOption);
   const tls = serverTlsOf(settings);
   const isProtected = settings.insecure === true || tls?.clientAuth === "require";
   return {
     site,
     standby,
     listen,
+    inherited,
     socketMode: settings.socketMode ?? SOCKET_MODE_DEFAULT,
     tls,
     http: await httpOf(settings, tls !== undefined, label),
@@ -80,6 +84,25 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
     bufferBytesMax: bufferMib === undefined ? PROXY_LIMITS.bufferBytesMax : bufferMib * MIB,
     pauseMsMax: maxPauseSeconds === undefined ? PROXY_LIMITS.pauseMsMax : maxPauseSeconds * 1_000,
   };
+}
+
+function ownAddresses(
+  settings: ProxySettings,
+  { label, listenDefault, inherited = [] }: ConfigContext,
+): ClientAddress[] {
+  if (inherited.length === 0)
+    return [settings.listen ?? listenDefault].flat().map((text) => parseClientAddress(text, label("listen")));
+  for (const name of ["listen", "socketMode"] as const) {
+    if (settings[name] === undefined) continue;
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      `${label(name)} cannot be used with the sockets that systemd has passed to the proxy.`,
+      {
+        advice: `Remove it, and set ${SOCKET_UNIT_OPTIONS[name]} in the socket unit instead (docs/run/proxy.md).`,
+      },
+    );
+  }
+  return [];
 }
 
 /** Refuses a protection that would protect nothing. */
@@ -129,14 +152,14 @@ function siteOf(
 }
 
 /** A proxy that names itself would connect to itself, or take the port of a node that is down. */
-function checkNoLoop(ports: readonly TcpAddress[], site: SiteConfig, source: string, label: Label): void {
+function checkNoLoop(ports: readonly TcpAddress[], site: SiteConfig, source: string, listenOption: string): void {
   const plain = (host: string): string => (host === "localhost" ? HOST_DEFAULT : reachableHost(host));
   const own = site.seeds.find((seed) =>
     ports.some(({ host, port }) => port === seed.port && plain(host) === plain(seed.host)),
   );
   if (own !== undefined)
     throw invalid(
-      `${source} names ${addressText(own)}, where the proxy itself would listen. Choose another address with ${label("listen")}.`,
+      `${source} names ${addressText(own)}, where the proxy itself would listen. Choose another address with ${listenOption}.`,
     );
 }
 

@@ -5,6 +5,16 @@
  * the time that `sherd start`, systemd and Kubernetes wait before they kill a process.
  */
 export const DRAIN_MS_MAX = 10_000;
+/**
+ * On inherited sockets, a shutdown first serves the connections that are younger than this, for at most this long. It
+ * covers a web request that has a connection of its own. It is short, because new clients wait for the next proxy.
+ */
+export const SHORT_CONNECTION_MS_MAX = 1_000;
+/**
+ * On inherited sockets, clients have only this long to close after their last reply was written. The idle connections of
+ * a pool never do, and would delay the next proxy.
+ */
+export const HANDOVER_LINGER_MS = 50;
 /** How long a proxy that relies on passwords waits to learn whether the cluster has any, before it starts to listen. */
 export const PASSWORD_CHECK_MS_MAX = 3_000;
 /** A supervised proxy that is not ready after this time reports why, so that its supervisor does not wait silently. */

@@ -1,6 +1,7 @@
 /** The process of `sherd proxy`: its log, signals, exit codes and reports to a supervisor. */
 import { SherdError } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
+import { inheritedSockets } from "../../front/proxy/index.ts";
 import { limitYoungGeneration } from "../../platform/young-generation.ts";
 import { exitCodeOf } from "../exit-code.ts";
 import { HEARTBEAT_MS } from "../limits.ts";
@@ -12,11 +13,11 @@ import { EXIT_CLEAN, EXIT_FAILED } from "../supervision.ts";
 import { withTimeout } from "../timeout.ts";
 import { RunningProxy } from "./compose.ts";
 import { type ConfigContext, proxyConfigOf } from "./config.ts";
-import { READY_WAIT_MS, YOUNG_GENERATION_MIB } from "./limits.ts";
+import { LISTEN_ADDRESSES_MAX, READY_WAIT_MS, YOUNG_GENERATION_MIB } from "./limits.ts";
 import { logFrom, logLine, type ProxyLogLine } from "./log.ts";
 import { checkProxySettings } from "./settings.ts";
 
-export interface ProxyProcessOptions extends Omit<ConfigContext, "warn"> {
+export interface ProxyProcessOptions extends Omit<ConfigContext, "warn" | "inherited"> {
   readonly logFormat: LogFormat;
   /** True if a supervisor has started the proxy. It then reports over IPC, and stops when the IPC channel closes. */
   readonly supervised: boolean;
@@ -40,7 +41,9 @@ export async function runProxy(given: object, options: ProxyProcessOptions): Pro
   try {
     const settings = checkProxySettings(given, options.label);
     const log = logFrom(settings.logLevel ?? "info", write);
-    const config = await proxyConfigOf(settings, { ...options, warn: (text) => log("warn", text) });
+    const warn = (text: string): void => log("warn", text);
+    const inherited = inheritedSockets(process.env, LISTEN_ADDRESSES_MAX, warn);
+    const config = await proxyConfigOf(settings, { ...options, warn, inherited });
     const starting = RunningProxy.start(config, log);
     const usesTls = (config.tls ?? config.site.tls ?? config.standby?.tls) !== undefined;
     handleSignals(starting, log, { usesTls, supervised: options.supervised });

@@ -1,10 +1,12 @@
 import { once } from "node:events";
+import type { Server, Socket } from "node:net";
 import type { ProxyClient, RedisProxy } from "../../core/proxy/index.ts";
 import type { TlsPort } from "../../platform/tls/index.ts";
 import { listen, type SocketServer, socketServer } from "../listen.ts";
 import { type ClientHost, RespSockets } from "../resp/server.ts";
 import type { SocketLimit } from "../socket-limit.ts";
 import { listenOnPath } from "../unix-socket.ts";
+import { type InheritedSocket, listenOnInherited } from "./inherited-sockets.ts";
 
 /** A TCP address, or the path of a Unix socket. */
 export type ClientAddress = { readonly host: string; readonly port: number } | { readonly path: string };
@@ -27,6 +29,8 @@ export class ClientPorts {
   readonly #host: ClientHost<ProxyClient>;
   readonly #sockets: RespSockets<ProxyClient>;
   readonly #servers: SocketServer[] = [];
+  /** When each open connection of an inherited socket was accepted, including those in a TLS handshake. */
+  readonly #acceptedMs: Map<Socket, number> = new Map();
 
   constructor(proxy: Pick<RedisProxy, "accept">, options: ClientPortsOptions) {
     this.#options = options;
@@ -42,37 +46,70 @@ export class ClientPorts {
 
   /** Returns the address with the port that was bound. Throws SHERD_ADDRESS_IN_USE or SHERD_CONFIG_INVALID. */
   async listen(address: ClientAddress): Promise<ClientAddress> {
-    const { tls, socketMode, socketLimit, onError } = this.#options;
-    const socketOptions = { allowHalfOpen: true, noDelay: true };
-    const made = socketServer({ tls: "path" in address ? undefined : tls }, PORT_NAME, socketOptions, (socket) => {
-      this.#sockets.accept(socket);
-    });
-    let bound = address;
-    if ("path" in address) {
-      socketLimit.apply(made.server, "replies");
-      await listenOnPath(made.server, address.path, socketMode);
-      made.server.on("error", onError).on("drop", () => onError(new Error(`${address.path} has too many connections`)));
-    } else {
-      bound = {
-        ...address,
-        port: await listen(made.server, PORT_NAME, { ...address, socketLimit, onError }, "replies"),
-      };
-    }
-    this.#servers.push(made);
-    return bound;
+    const { socketMode, socketLimit, onError } = this.#options;
+    const server = this.#newServer("port" in address);
+    if ("port" in address)
+      return { ...address, port: await listen(server, PORT_NAME, { ...address, socketLimit, onError }, "replies") };
+    socketLimit.apply(server, "replies");
+    await listenOnPath(server, address.path, socketMode);
+    this.#reportErrors(server, address.path);
+    return address;
   }
 
-  /** Frees the addresses at once. Resolves when all accepted connections have been closed too. */
-  async stopListening(): Promise<void> {
-    const closed = this.#servers.splice(0).map(({ server, endHandshakes }) => {
-      server.close();
-      endHandshakes();
-      return once(server, "close");
+  /** Accepts the clients of a service manager's socket. Throws SHERD_CONFIG_INVALID. */
+  async adopt(inherited: InheritedSocket): Promise<void> {
+    const server = this.#newServer(inherited.tcp !== undefined);
+    this.#options.socketLimit.apply(server, "replies");
+    server.on("connection", (socket) => {
+      this.#acceptedMs.set(socket, performance.now());
+      socket.once("close", () => this.#acceptedMs.delete(socket));
     });
-    await Promise.all(closed);
+    await listenOnInherited(server, inherited);
+    this.#reportErrors(server, inherited.label);
+  }
+
+  /** Stops accepting at once. Resolves when all accepted connections have been closed too. */
+  async stopListening(): Promise<void> {
+    await Promise.all(this.#servers.map(({ server }) => once(server.close(), "close")));
+  }
+
+  /** Resolves when the connections that inherited sockets have accepted in the last `ageMs` are closed. */
+  async recentConnectionsClosed(ageMs: number): Promise<void> {
+    const sinceMs = performance.now() - ageMs;
+    const recent = [...this.#acceptedMs].filter(([, acceptedMs]) => acceptedMs >= sinceMs);
+    await Promise.all(recent.map(([socket]) => new Promise((resolve) => socket.once("close", resolve))));
+  }
+
+  /** Resolves when every connection has passed its last reply to the kernel, or is closed. */
+  async repliesWritten(): Promise<void> {
+    const writing = [...this.#sockets.open.keys()].filter((socket) => !socket.writableFinished);
+    await Promise.all(
+      writing.map(
+        (socket) => new Promise<void>((resolve) => socket.once("finish", resolve).once("close", () => resolve())),
+      ),
+    );
+  }
+
+  endHandshakes(): void {
+    for (const server of this.#servers) server.endHandshakes();
   }
 
   destroyConnections(): void {
+    this.endHandshakes();
     for (const socket of this.#sockets.open.keys()) socket.destroy();
+  }
+
+  #newServer(isTcp: boolean): Server {
+    const socketOptions = { allowHalfOpen: true, noDelay: true };
+    const made = socketServer({ tls: isTcp ? this.#options.tls : undefined }, PORT_NAME, socketOptions, (socket) => {
+      this.#sockets.accept(socket);
+    });
+    this.#servers.push(made);
+    return made.server;
+  }
+
+  #reportErrors(server: Server, name: string): void {
+    const { onError } = this.#options;
+    server.on("error", onError).on("drop", () => onError(new Error(`${name} has too many connections`)));
   }
 }

@@ -10,3 +10,4 @@
  */
 export { type ClientAddress, ClientPorts } from "./client-ports.ts";
 export { type DetailsAccess, startProxyHttp } from "./http.ts";
+export { type InheritedSocket, inheritedSockets } from "./inherited-sockets.ts";
