@@ -1,4 +1,6 @@
+import type { PeerLinks } from "sherd/core/env";
 import { Role } from "sherd/core/raft";
+import { MessageTag } from "sherd/core/replication/messages";
 import { expect, test } from "vitest";
 import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
 import { reliableNetwork } from "./network/index.ts";
@@ -64,16 +66,20 @@ test("a split vote is repeated without another election timeout", () => {
 });
 
 test("followers whose link is still relayed by the hung leader return to their direct path", () => {
-  const scenario = new ElectionScenario(1n);
+  const transports: PeerLinks[] = [];
+  const links = (transport: PeerLinks): PeerLinks => {
+    transports.push(transport);
+    return transport;
+  };
+  const scenario = new ElectionScenario(1n, { sabotage: { links } });
   const [[first, second], { network }] = [followersOf(scenario), scenario.cluster];
-  const relay = () => first.node?.components.links.healthOf(second.info.id)?.relay;
   network.block(first.info.id, second.info.id);
   network.block(second.info.id, first.info.id);
   scenario.runFor(9_000);
   network.heal();
   scenario.runFor(2_000);
   const leader = scenario.prepare("active");
-  expect(relay()).toBe(leader.info.id);
+  expect(transports.map((transport) => transport.healthOf(second.info.id)?.relay)).toContain(leader.info.id);
   leader.process?.pause();
   expect(scenario.writeMs([first, second], [0])[0]).toBeLessThan(PAUSE_MS_MAX);
 });
@@ -83,10 +89,11 @@ test("stalls of less than half a second begin no election", () => {
   expect(Array.from({ length: 20 }, () => scenario.electsAfterStall("active", 490))).not.toContain(true);
 });
 
-test("an idle shard without requests keeps a leader that stalls for a second", () => {
+test("a shard that only gets reads keeps a leader that stalls for a second", () => {
   const scenario = new ElectionScenario(1n);
   const [leader, { term }] = [scenario.prepare("idle"), scenario];
   leader.process?.pause();
+  scenario.send(followersOf(scenario)[0], "get", "k");
   scenario.runFor(1_000);
   leader.process?.resume();
   scenario.runFor(1_000);
@@ -104,4 +111,16 @@ test("one follower that cannot reach an idle leader does not depose it", () => {
     expect(scenario.term).toBe(term);
     scenario.cluster.network.heal();
   }
+});
+
+test("an idle follower that has heard from the leader's node later than the candidate does not begin to wait anew", () => {
+  const scenario = new ElectionScenario(1n);
+  const [leader, [candidate, voter]] = [scenario.prepare("idle"), followersOf(scenario)];
+  leader.process?.pause();
+  scenario.world.after(100, () =>
+    voter.process?.run(() =>
+      voter.node?.components.peerEvents.onMessage(leader.info.id, Uint8Array.of(MessageTag.mapRequest)),
+    ),
+  );
+  expect(scenario.writeMs([candidate], [0])[0]).toBeLessThan(PAUSE_MS_MAX);
 });

@@ -51,7 +51,7 @@ interface Peer {
  * after the same time, campaign in order of rank, and repeat their pre-vote on every tick.
  *
  * A quiescent follower expects no heartbeats. It gives up a leader whose node sends nothing at all, once a forwarded
- * request has waited for an election timeout, or another follower asks for a pre-vote.
+ * write has waited for an election timeout, or another follower asks for a pre-vote.
  *
  * This only decides when Raft's ordinary campaigns begin, so it cannot affect safety.
  */
@@ -80,7 +80,7 @@ export class Elections {
     }
   }
 
-  /** Call for a request that a healthy leader answers or replicates at once, unlike a long poll. */
+  /** Call for a request that is part of a write. A healthy leader answers or replicates it at once. */
   onForward(to: NodeId, group: GroupId): void {
     const peer = this.#peers.get(to);
     if (peer !== undefined) peer.askedTick ??= this.#ticks;
@@ -102,13 +102,17 @@ export class Elections {
     return true;
   }
 
-  /** A follower that still gets hints stays quiescent. Awake, it would miss the heartbeats of a healthy idle leader. */
+  /**
+   * A follower stays quiescent unless the leader's node is silent, or no longer names the group in its hints. Awake, it
+   * would miss the heartbeats of a healthy idle leader.
+   */
   #wakesToVote(replica: Replica): boolean {
     const node = this.#followedNodeOf(replica);
     if (node === undefined) return true;
     const nowMs = this.#deps.env.monotonicMs();
-    if (nowMs - replica.leaderHeardMs < SILENCE_MS) return false;
-    if (this.#isSilent(node, nowMs)) this.#giveUp(replica, node, 2 * RANK_TICKS);
+    if (!this.#isSilent(node, nowMs))
+      return (this.#peers.get(node)?.heardMs ?? nowMs) - replica.leaderHeardMs >= SILENCE_MS;
+    this.#giveUp(replica, node, 2 * RANK_TICKS);
     return true;
   }
 

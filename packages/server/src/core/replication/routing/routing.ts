@@ -71,9 +71,14 @@ function trafficKindOf(opcode: number): TrafficKind | undefined {
     : undefined;
 }
 
-/** Other internal requests include long polls, during which a healthy leader is silent. */
-const isAnsweredAtOnce = (opcode: number): boolean =>
-  isClientCommand(opcode) || isFromCoordinator(opcode) || opcode === Opcode.sessionOpen;
+/**
+ * Whether the request ends an idle shard's patience with a silent leader. Reads do not: followers stay quiescent under
+ * any number of them, so a shard that is busy with reads would get more elections.
+ */
+const isPartOfWrite = ({ opcode, sessionHeader }: Forward): boolean =>
+  sessionHeader !== undefined ||
+  opcode === Opcode.sessionOpen ||
+  (isFromCoordinator(opcode) && opcode !== Opcode.validate);
 
 export interface RoutingCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -289,7 +294,7 @@ export class Routing {
       this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
       this.largeMessages.send(to, encodeForward(forward));
     } else {
-      if (isAnsweredAtOnce(forward.opcode)) this.#dependencies.elections.onForward(to, forward.group);
+      if (isPartOfWrite(forward)) this.#dependencies.elections.onForward(to, forward.group);
       this.#dependencies.links.send(to, encodeForward(forward), ROUTING_QUEUE_BYTES_MAX, true);
       if (this.#willWriteLinks) return;
     }
