@@ -16,7 +16,7 @@ const EXEMPT_PROBES: Partial<Record<CoverageProbe, Exemption>> = {
   },
   "coordinator: request waited too long": {
     reason: "A request would have to wait for 60 s, and the faults end after 45 s.",
-    testedIn: "core/replication/coordinator/overload.test.ts",
+    testedIn: "core/replication/coordinator/overload.slow.test.ts",
   },
   "client session: reply not kept": {
     reason: "The sessions of a shard would have to hold 64 MiB of unacknowledged replies.",

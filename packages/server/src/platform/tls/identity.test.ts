@@ -1,7 +1,6 @@
 import { createPrivateKey } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { savedWays } from "../testing/saved-ways.ts";
 import { readCertificate, type TlsFiles } from "./certificate.ts";
 import { TlsIdentity } from "./identity.ts";
 import { TLS_EXPIRY_WARN_AGAIN_MS, TLS_FILE_BYTES_MAX } from "./limits.ts";
@@ -28,22 +27,6 @@ async function openIdentity(
   onTestFinished(() => identity.close());
   return { identity, lines };
 }
-
-test("certificates and keys load the same in every encoding and line ending", async () => {
-  const authority = await TestAuthority.create();
-  const good = await authority.issue("good");
-  const { fingerprint } = await readCertificate(good, "node", Date.now());
-  for (const part of ["cert", "key", "ca"] as const) {
-    const text = readFileSync(good[part], "utf8").replaceAll("\r\n", "\n");
-    const indented = text.replace(/^/gm, "  ");
-    // OpenSSL can write a text dump above a certificate, with names in any encoding.
-    const explained = Buffer.from(`subject=O = Müller\n${text}`, "latin1");
-    for (const [way, bytes] of [...savedWays(text), ["indented", indented], ["explained", explained]] as const) {
-      const files = { ...good, [part]: authority.write("saved.pem", bytes) };
-      expect((await readCertificate(files, "node", Date.now())).fingerprint, `${part}: ${way}`).toBe(fingerprint);
-    }
-  }
-});
 
 test("files that cannot be used are refused by name, each with its reason", async () => {
   const authority = await TestAuthority.create();

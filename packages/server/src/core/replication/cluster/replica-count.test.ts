@@ -1,4 +1,3 @@
-import fc from "fast-check";
 import { expect, test } from "vitest";
 import { groupId, META_GROUP, term } from "../../base/index.ts";
 import { nextSteps } from "./controller.ts";
@@ -6,44 +5,10 @@ import { membersOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
 import { admitNode, drainNode, replaceAfter, setReplicaCount } from "./operator-commands.ts";
 import { Model, nodeNamed } from "./testing/model.ts";
+import { change, modelOn, turns } from "./testing/replica-counts.ts";
 
 const SHARD = groupId(1);
-const change = (model: Model, count: number): void =>
-  model.operator((draft) => expect(setReplicaCount(draft, count)).toBeUndefined());
 const hostsOf = ({ map }: Model) => membersOf(map, SHARD).map(({ node }) => node);
-
-function turns(model: Model, count: number): void {
-  for (let turn = 0; turn < count; turn += 1) model.turn(() => true);
-}
-
-/** Each letter is the machine or zone of one node. */
-function modelOn(kind: "machine" | "zone", letters: string, copies: number): Model {
-  const model = new Model(letters.length, 3, copies);
-  const nodes = new Map([...model.map.nodes].map(([id, info], at) => [id, { ...info, [kind]: letters[at] }]));
-  model.map = { ...model.map, nodes };
-  model.converge();
-  return model;
-}
-
-test("changes that interrupt each other converge, whichever nodes fail meanwhile", () => {
-  const step = fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(8), fc.nat(7));
-  const layout = fc.constantFrom("aaaaaaa", "aaaabbb", "aabbcde", "abcdefg");
-  fc.assert(
-    fc.property(layout, fc.array(step, { minLength: 1 }), (letters, steps) => {
-      const model = modelOn("machine", letters, 3);
-      for (const [count, length, failed] of steps) {
-        change(model, count);
-        turns(model, length);
-        model.down.clear();
-        if (model.canLose(nodeNamed(failed).id)) model.down.add(nodeNamed(failed).id);
-      }
-      model.converge();
-      model.down.clear();
-      model.converge();
-      model.expectFullyReplicated(steps.at(-1)?.[0] as number);
-    }),
-  );
-});
 
 test("the meta group is never the weakest group", () => {
   const model = new Model(7, 1, 1);
