@@ -1,4 +1,4 @@
-# npm trusts this workflow by the name of its file (CONTRIBUTING.md).
+# npm trusts this workflow by the name of its file (docs/inside/releasing.md).
 name: Release
 on:
   push:
