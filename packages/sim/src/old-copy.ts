@@ -71,6 +71,12 @@ export function playOldCopy(world: World, options: DriverOptions): number {
 }
 
 const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
+/** Before the upgrade, a history is not stored, so a restart loses the checksums of the terms that a flush has reached. */
+function hasForgotten(host: SimHost, term: number): boolean {
+  const oldest = replicaOn(host)?.history.terms[0];
+  return oldest?.isPartial === true && oldest.term >= term;
+}
+
 const listsSplit = ({ node }: SimHost): boolean =>
   node !== undefined &&
   comparisonOf(node.map).mismatches.some(({ group, outcome }) => group === SHARD && outcome === "split");
@@ -220,7 +226,7 @@ class OldCopyRun extends Harness {
     if (isHidden) this.world.coverage.count("old copy: indexes and terms hide the split");
     // Before the upgrade, nothing keeps such histories apart. Afterwards, the comparison must not rebuild either side.
     const mayMix = isHidden && !history.isExchanged;
-    if (mayMix) this.#upgradeAndCompare();
+    if (mayMix && !this.#upgradeAndCompare(intact, replica.term)) return;
     // If the intact node has the highest term, it leads, and the other two stop.
     this.waitUntil("a split is reported", () => hosts.some(reportsSplit));
     const reporter = hosts.find(reportsSplit) as SimHost;
@@ -238,13 +244,20 @@ class OldCopyRun extends Harness {
     this.waitUntil("a split is reported after a restart", () => reportsSplit(reporter));
   }
 
-  #upgradeAndCompare(): void {
+  /** Returns false instead of comparing if the leader cannot reveal the split of `term` any more (docs/formats/levels.md). */
+  #upgradeAndCompare(intact: SimHost, term: number): boolean {
     // A change of leader can reveal the split meanwhile. If two replicas stop, the shard has no leader any more.
     const hasQuorum = (): boolean => this.hosts.filter((host) => replicaOn(host)?.hasDiverged).length < 2;
     this.runFor(3_000);
     if (hasQuorum()) this.#onLeader((node) => node.finishUpgrade([]));
     this.runFor(3_000);
-    if (hasQuorum()) this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
+    if (!hasQuorum()) return true;
+    if (!this.hosts.some(reportsSplit) && [intact, this.leaderOf(SHARD)].some((host) => hasForgotten(host, term))) {
+      this.world.coverage.count("old copy: a restart before the upgrade erases the evidence of a split");
+      return false;
+    }
+    this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
+    return true;
   }
 
   #onLeader(action: (node: Node) => void): void {
