@@ -13,6 +13,8 @@ import { ClientConnection, encode } from "../workload/index.ts";
 const CREATION_WAIT_MS = 5_000;
 const LATE_NODE = "n2";
 const TRANSFER_EVERY_MS = 400;
+/** Replies must be as prompt as without faults, so a request needs time to finish between two transfers. */
+const TRANSFER_GAP_MS_MIN = FAULT_FREE_REPLY_MS_MAX / 2;
 const LOST_CHUNKS = 3;
 const LOST_REPAIR_REPLIES = 4;
 const TRANSFERS = 10;
@@ -76,19 +78,23 @@ export const lateCoordinator = (): Sabotage => ({
 });
 
 /** The coordinator's leadership is passed on again and again during the first seconds. */
-export const frequentTransfers = (): Sabotage => ({
-  node(node, { world, process }) {
-    const transfer = (): void => {
-      const replica = [...node.replicas()].find(({ group, leads }) => leads && group === node.map.coordinator);
-      if (replica === undefined) return;
-      const heir = node.raft.progress(replica.group).find(({ peer }) => peer !== replica.id);
-      if (heir !== undefined) node.raft.transferLeader(replica.group, heir.peer);
-      node.env.requestIteration();
-    };
-    for (let at = 1; at <= TRANSFERS; at += 1) world.after(at * TRANSFER_EVERY_MS, () => process.run(transfer));
-    return node;
-  },
-});
+export function frequentTransfers(): Sabotage {
+  let nextMs = 0;
+  return {
+    node(node, { world, process }) {
+      const transfer = (): void => {
+        const replica = [...node.replicas()].find(({ group, leads }) => leads && group === node.map.coordinator);
+        if (replica === undefined || world.nowMs < nextMs) return;
+        nextMs = world.nowMs + TRANSFER_GAP_MS_MIN;
+        const heir = node.raft.progress(replica.group).find(({ peer }) => peer !== replica.id);
+        if (heir !== undefined) node.raft.transferLeader(replica.group, heir.peer);
+        node.env.requestIteration();
+      };
+      for (let at = 1; at <= TRANSFERS; at += 1) world.after(at * TRANSFER_EVERY_MS, () => process.run(transfer));
+      return node;
+    },
+  };
+}
 
 /** The upgrade is finished just when a client closes a snapshot, and that request waits for the coordinator's new level. */
 export function upgradeDuringSnapshot(): Sabotage {
