@@ -1,6 +1,8 @@
 import { ABORTED, type CommandSpec, errorReply, runHandler } from "sherd/core/execution/commands";
 import { abortCommand } from "sherd/core/storage/btree";
 import { LSNS_PER_ENTRY, replaceMethods, type Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+import { FREQUENT_RESTARTS } from "./timings.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -17,7 +19,7 @@ const POSITION = "applied";
 const BETWEEN_ENTRIES = 1;
 
 /** A restarted replica forgets which commands of a partly applied entry are done, and applies them again. */
-export const entryPositionLost: Sabotage = {
+const entryPositionLost: Sabotage = {
   store(store) {
     for (const keyspace of store.keyspaces) {
       const system = keyspace.system.bind(keyspace);
@@ -40,7 +42,7 @@ export const versionOfEntry: Sabotage = {
 };
 
 /** A command is rejected after a cache miss, but succeeds on replicas that had its rows in memory. */
-export const rejectedOnCacheMiss: Sabotage = {
+const rejectedOnCacheMiss: Sabotage = {
   commands: (commandOf, wallMs, at) => {
     let missed = 0;
     return changed((run) => (context, slot, args) => {
@@ -51,3 +53,22 @@ export const rejectedOnCacheMiss: Sabotage = {
     })(commandOf, wallMs, at);
   },
 };
+
+export const applyingBugs: readonly Bug[] = [
+  {
+    name: "entry-position-lost",
+    what: "a restarted replica repeats the commands of a partly applied entry",
+    make: () => entryPositionLost,
+    profile: "tight",
+    profileChanges: FREQUENT_RESTARTS,
+    startsNew: true,
+    breaks: "replicas apply entries identically",
+  },
+  {
+    name: "rejected-on-cache-miss",
+    what: "a command is rejected on replicas that did not have its rows in memory",
+    make: () => rejectedOnCacheMiss,
+    profile: "tight",
+    breaks: "replicas apply entries identically",
+  },
+];

@@ -1,5 +1,5 @@
 import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
-import { entryPositionLost, rejectedOnCacheMiss } from "./applying-bugs.ts";
+import { applyingBugs } from "./applying-bugs.ts";
 import { archiveBugs } from "./archive-bugs.ts";
 import { blobBugs } from "./blob-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
@@ -110,7 +110,7 @@ export const bugs: readonly Bug[] = [
     what: "FLUSHDB deletes the keys of all databases",
     make: () => allDatabasesFlushed,
     profile: "crashes",
-    breaks: "replicas apply entries identically",
+    breaks: ["the applied index is atomic with its data", "replicas apply entries identically"],
   },
   {
     name: "swaps-forgotten",
@@ -363,6 +363,8 @@ export const bugs: readonly Bug[] = [
     what: "requests between the time slices of a transaction see its uncommitted writes",
     make: () => transactionSeenEarly,
     profile: "tight",
+    profileChanges: { faults: ["cut"], network: "good", store: { flushBytes: 1, flushAgeMs: 1 } },
+    startsNew: true,
     breaks: { assertion: "a flush begins between commands" },
   },
   {
@@ -446,20 +448,6 @@ export const bugs: readonly Bug[] = [
     breaks: "replicas apply entries identically",
   },
   ...limitBugs,
-  {
-    name: "entry-position-lost",
-    what: "a restarted replica repeats the commands of a partly applied entry",
-    make: () => entryPositionLost,
-    profile: "tight",
-    breaks: "replicas apply entries identically",
-  },
-  {
-    name: "rejected-on-cache-miss",
-    what: "a command is rejected on replicas that did not have its rows in memory",
-    make: () => rejectedOnCacheMiss,
-    profile: "tight",
-    breaks: "replicas apply entries identically",
-  },
   ...sessionBugs,
   ...blockingReadBugs,
   ...ingestionBugs,
@@ -487,6 +475,7 @@ export const bugs: readonly Bug[] = [
   ...cutOffBugs,
   ...presetBugs,
   ...fenceBugs,
+  ...applyingBugs,
   ...idleWorkerBugs,
   ...memberBugs,
   ...modelBugs,

@@ -147,6 +147,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
+    profileChanges: { store: { cacheBytesMax: 1_024, flushAgeMs: 200 } },
     breaks: "replicas apply entries identically",
   },
   {

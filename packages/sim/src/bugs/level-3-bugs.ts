@@ -6,6 +6,7 @@ import { functionBugs } from "./function-bugs.ts";
 import { notificationBugs } from "./notification-bugs.ts";
 import { inSpaces } from "./store-bugs.ts";
 import { suspensionBugs } from "./suspension-bugs.ts";
+import { FREQUENT_FLUSHES, FREQUENT_RESTARTS } from "./timings.ts";
 import { typeBugs } from "./type-bugs.ts";
 
 /** Runs the named commands with a context in which `change` overrides some members. */
@@ -93,6 +94,7 @@ export const level3Bugs: readonly Bug[] = [
       }),
     profile: "parts",
     startsNew: true,
+    profileChanges: { ...FREQUENT_RESTARTS, ...FREQUENT_FLUSHES },
     breaks: "the applied index is atomic with its data",
   },
   ...functionBugs,

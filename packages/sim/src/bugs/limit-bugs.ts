@@ -1,6 +1,7 @@
 import { PackedRowCursor } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { FREQUENT_RESTARTS } from "./timings.ts";
 
 /** A snapshot omits one row at each page boundary. */
 const rowBetweenPages: Sabotage = {
@@ -62,6 +63,8 @@ export const limitBugs: readonly Bug[] = [
     what: "a restarted replica never expires the sessions that it loaded",
     make: () => sessionsKept,
     profile: "crashes",
+    profileChanges: { ...FREQUENT_RESTARTS, tinyLimits: 1 },
+    startsNew: true,
     breaks: ["each command of a session takes effect once", "the comparison finds equal replicas"],
   },
 ];

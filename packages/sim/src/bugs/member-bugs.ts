@@ -7,6 +7,7 @@ import type { Bug } from "./bug.ts";
 import { comparisonBugs } from "./comparison-bugs.ts";
 import { oldCopyBugs } from "./old-copy-bugs.ts";
 import { recoveryBugs } from "./recovery-bugs.ts";
+import { FREQUENT_RESTARTS } from "./timings.ts";
 
 /** The name of the file in which `SavedMap` stores the cluster map. */
 const MAP_FILE = "map";
@@ -200,7 +201,13 @@ export const memberBugs: readonly Bug[] = [
     make: () => replicasCleared,
     profile: "members",
     // A recreated replica has also forgotten its vote and its log.
-    breaks: ["replicas converge to the planned placement", "at most one leader per term", "committed entries match"],
+    profileChanges: { ...FREQUENT_RESTARTS, rivals: true },
+    breaks: [
+      "replicas converge to the planned placement",
+      "at most one leader per term",
+      "committed entries match",
+      { error: "SHERD_DATA_OLDER_COPY" },
+    ],
   },
   {
     name: "map-forgotten",

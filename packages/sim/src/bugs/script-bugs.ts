@@ -1,5 +1,5 @@
 import { databaseOf, hashSlotOf, latin1, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
-import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
+import { type CommandContext, type CommandSpec, Overlay } from "sherd/core/execution/commands";
 import { ListedSlots } from "sherd/core/execution/state-machine";
 import type { ScannedKey } from "sherd/core/storage/store";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
@@ -29,6 +29,8 @@ export const scriptsByLocalClock: Sabotage = {
 export const keysInMemory: Sabotage = {
   commands: (commandOf) =>
     scripts(commandOf, (run) => (context, slot, args) => {
+      // An overlay reads private members of the overlay below it, which a wrapper does not have.
+      if (context instanceof Overlay) return run(context, slot, args);
       const isInMemory = ({ slot: at, key }: ScannedKey): boolean =>
         context.lengthOf(withDatabaseNumber(databaseOf(slot), at), latin1Bytes(key)) !== undefined;
       const keysOf: CommandContext["keysOf"] = (at) => context.keysOf(at)?.filter(isInMemory);

@@ -1,7 +1,8 @@
-// Hooks that lead runs to rare cases in the store. They leave the cluster correct.
+// Hooks and settings that lead runs to rare cases in the store. They leave the cluster correct.
 
 import { FlushJob } from "sherd/core/storage/store";
 import type { Sabotage } from "../node/index.ts";
+import type { ProfileKind } from "../profiles.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 export const SLOW_FLUSH_MS = 100;
@@ -24,3 +25,9 @@ export function slowFlushes(): Sabotage {
     })),
   };
 }
+
+/** Nodes restart often, and no other fault keeps the clients from writing. */
+export const FREQUENT_RESTARTS: Partial<ProfileKind> = { faults: ["crash"], network: "good", everyMs: [300, 1_000] };
+
+/** Rows reach the engine soon, and then leave the cache. */
+export const FREQUENT_FLUSHES: Partial<ProfileKind> = { store: { cacheBytesMax: 1_024, flushAgeMs: 100 } };

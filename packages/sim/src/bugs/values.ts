@@ -1,7 +1,9 @@
+import { CLOCK_FAULTS } from "../faults/index.ts";
 import type { Bug } from "./bug.ts";
 import { FIELD_EXPIRY, HASHES, LISTS, RESTORES, SETS, SORTED_SETS, STREAMS, STRINGS } from "./command-names.ts";
 import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
+import { slowFlushes } from "./timings.ts";
 import {
   batchSeedPerProcess,
   byLocalClock,
@@ -84,6 +86,8 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldsByLocalClock,
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
+    profileChanges: { faults: CLOCK_FAULTS, everyMs: [60, 400] },
+    startsNew: true,
     breaks: "replicas apply entries identically",
   },
   {
@@ -126,8 +130,11 @@ export const valueBugs: readonly Bug[] = [
     name: "changed-in-flush",
     what: "a page of a collection is modified in place while a flush is writing it",
     make: () => changedInFlush,
-    profile: "tight",
+    profile: "fault-free",
+    profileChanges: { tinyLimits: 0, store: { flushAgeMs: 100 } },
+    startsNew: true,
     commandNames: HASHES,
+    timing: slowFlushes,
     breaks: ["replicas apply entries identically", "the comparison finds equal replicas"],
   },
   {
