@@ -136,7 +136,7 @@ function drawWorkloads(
   const standby = random.chance(kind.standby ?? 0) && archive;
   const hasPubsub = random.stream("pubsub").chance(kind.pubsub ?? 0);
   const pubsub = kind.pubsub === 1 ? "alone" : hasPubsub ? "beside" : undefined;
-  const commands = !eviction && kind.archive !== 1 && pubsub !== "alone";
+  const commands = !eviction && kind.archive !== 1 && kind.proxies !== 1 && pubsub !== "alone";
   return { commands, archive, standby, eviction, pubsub, search };
 }
 

@@ -69,7 +69,7 @@ export interface ProfileKind {
   readonly moves?: number;
   /** The share of runs in which an operator switches read leases on and off. Their clocks drift by at most 5 %. */
   readonly leases?: number;
-  /** The share of runs in which clients of the RESP port use proxies. */
+  /** The share of runs in which clients of the RESP port use proxies. With 1, impatient clients are the only workload. */
   readonly proxies?: number;
   /** The share of runs in which a few requests are enough to attract a leader. */
   readonly eagerLeaders?: number;
@@ -446,6 +446,16 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     transactions: 1,
     moves: 0.2,
     pubsub: 1,
+  },
+  proxy: {
+    what: "clients of proxies time out and send their writes again, while nodes hang and connections die",
+    faults: ["crash", "pause", "isolate", "transfer leader"],
+    share: 0.5,
+    network: "good",
+    leveldb: 0,
+    everyMs: [2_000, 10_000],
+    moves: 0.2,
+    proxies: 1,
   },
 };
 

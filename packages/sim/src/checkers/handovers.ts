@@ -46,10 +46,11 @@ export class Handovers {
     this.#moment = moment;
   }
 
-  /** All shards that have owned the slot, the present owner last. */
-  ownersOf(slot: Slot): GroupId[] {
-    const moves = this.all.filter(({ range }) => contains(range, hashSlotOf(slot)));
-    return [this.#firstOwnerOf(slot), ...moves.map(({ destination }) => destination)];
+  /** The shards that have owned the slot between two moments, by default ever. The latest owner comes last. */
+  ownersOf(slot: Slot, since = 0, until: number = Number.POSITIVE_INFINITY): GroupId[] {
+    const moves = this.all.filter(({ range, moment }) => contains(range, hashSlotOf(slot)) && moment < until);
+    const owners = [this.#firstOwnerOf(slot), ...moves.map(({ destination }) => destination)];
+    return owners.slice(moves.filter(({ moment }) => moment < since).length);
   }
 
   ownerOf(slot: Slot): GroupId {

@@ -8,6 +8,7 @@
  * - Every checker is tested with histories that it must reject. The searching ones are also compared with Porcupine.
  */
 
+export { checkAbandonedWrites, type KeyWrite } from "./abandoned-writes.ts";
 export { checkAborts } from "./aborts.ts";
 export { Agreement, compareStates, type ReplicaState } from "./agreement.ts";
 export { Handovers } from "./handovers.ts";

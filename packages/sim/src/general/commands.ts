@@ -18,6 +18,7 @@ import {
   ATOMIC_KEYS,
   fuzzedKeysOf,
   HashOrderClient,
+  KeyspaceScanner,
   ModelledClients,
   MovingKeyClients,
   makeClients,
@@ -128,6 +129,10 @@ export class CommandWorkload implements Workload {
     const { recorder, handovers } = this.#stage.cluster;
     const isLimited = this.#stage.profile.sizes.command !== undefined;
     return new MovingKeyClients(this.#world, { hosts: this.#stage.hosts, recorder, handovers, isLimited });
+  }
+
+  get sendsFlushAll(): boolean {
+    return this.#clients.some((client) => client instanceof KeyspaceScanner && client.flushes);
   }
 
   get favouriteSlot(): Slot | undefined {

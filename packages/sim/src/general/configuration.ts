@@ -41,7 +41,12 @@ export function configurationOf(
     ? drawPlan(random.stream("cluster"), profile, options)
     : makePlan(options.nodes ?? USUAL_SIZE.nodes, options.shards ?? USUAL_SIZE.shards);
   const changesMembers = profile.members && plan.shards.every(({ replicas }) => replicas.length === COPIES);
-  const isNew = changesMembers || profile.eviction || options.startsNew === true || (needsNewest && profile.startsNew);
+  const isNew =
+    changesMembers ||
+    options.profile === "proxy" ||
+    profile.eviction ||
+    options.startsNew === true ||
+    (needsNewest && profile.startsNew);
   const newDirectoryLevels = drawLevels(random, profile, isNew);
   // Older releases cannot bootstrap from a map with settings.
   const hasSettings = profile.drawsCluster && newDirectoryLevels === NEW_DIRECTORY;

@@ -94,6 +94,7 @@ export class GeneralRun {
       profile.eviction ? new EvictionWorkload(stage) : [],
       searches ?? [],
       profile.pubsub ? new PubSubWorkload(stage, (ownMode ?? plan.settings?.respPortMode) === "single") : [],
+      this.#impatientClients(options) ?? [],
       // It comes last, because its check ends with FLUSHALL.
       profile.archive ? new ArchiveWorkload(stage, this.#commands?.spareDatabases) : [],
     ].flat();
@@ -122,6 +123,13 @@ export class GeneralRun {
     const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
     for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
       world.coverage.count(`run with ${what}`);
+  }
+
+  /** Eviction would remove their keys. */
+  #impatientClients({ workloads }: RunOptions): Workload | undefined {
+    const { eviction, search } = this.#stage.profile;
+    if (eviction || workloads?.includes("impatient-clients") === false) return undefined;
+    return this.#proxies?.impatientClients(search === "alone" || this.#commands?.sendsFlushAll === true);
   }
 
   /** Throws a `Violation` if an invariant is broken. */
@@ -182,6 +190,7 @@ export class GeneralRun {
       });
     recovery.awaitService();
     this.#proxies?.awaitWrites();
+    this.#proxies?.awaitReplies();
     this.#proxies?.detach();
     recovery.awaitNewestLevel(this.#upgrade);
     recovery.awaitRebuilt();

@@ -1,6 +1,7 @@
 import { RespError, RespPush, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { latin1 } from "sherd/core/base";
 import { Violation, type World } from "../world/index.ts";
+import type { SessionUses } from "./session-uses.ts";
 
 const INVARIANT = "a proxy hides faults from its clients";
 /** The errors that report an unknown outcome, ask for a retry, or belong to the proxy's own sessions. */
@@ -16,11 +17,13 @@ const WITHOUT_SESSION = /^INDETERMINATE .*: it cannot be repeated, because its s
 const BEFORE_SESSIONS =
   /^INDETERMINATE .*: it cannot be repeated, because its session was refused with ERR SHERD_LEVEL_NOT_YET:/;
 /** With an outdated map, a write may go to a shard that never had its session, and the first refusal may be lost. */
-const IN_OTHER_SHARD = /^INDETERMINATE .*: the node replies SESSIONUNKNOWN session \d+ is not open here/;
+const IN_OTHER_SHARD = /^INDETERMINATE .*: the node replies SESSIONUNKNOWN session (\d+) is not open here/;
 /** The reply of a read in a round whose writes have an unknown outcome, which is judged with their replies. */
 const LOST_WITH_WRITES = /^CLUSTERDOWN The reply was lost with those of the writes/;
 /** The commands of the simulator's clients that have an effect, but cannot be numbered. */
 const UNREPEATABLE: ReadonlySet<string> = new Set(["config", "ft.dropindex dd"]);
+/** The workloads that send these commands check that they end. */
+const BLOCKING = /^(b\w*pop|blmove|xread)/;
 
 /** What the monitor needs to know about the proxy and the run. */
 export interface Circumstances {
@@ -30,7 +33,7 @@ export interface Circumstances {
   readonly hasSmallSessions: boolean;
   /** Whether the proxy has lacked a serving node for the longest pause, at some time since `sinceMs`. */
   hasExpired(sinceMs: number): boolean;
-  haveSlotsMoved(): boolean;
+  readonly sessions: SessionUses;
   readonly isShuttingDown: boolean;
 }
 
@@ -47,6 +50,7 @@ export class ClientMonitor {
   readonly #open: string[] = [];
   /** Since when the client has waited without a break. */
   #sinceMs: number;
+  #repliedMs = 0;
   #hasFailed = false;
   #isSubscriber = false;
   #hasLeft = false;
@@ -71,10 +75,19 @@ export class ClientMonitor {
     for (const reply of this.#replies.push(bytes.slice())) {
       if (reply instanceof RespPush && !wordOf(reply.items[0]).endsWith("subscribe")) continue;
       const command = this.#open.shift() ?? "";
+      this.#repliedMs = this.#circumstances.world.nowMs;
       const error = reply instanceof RespError && HIDDEN.test(reply.message) ? reply.message : undefined;
       this.#hasFailed = error !== undefined;
       if (error !== undefined) this.#excuse(this.#excuseFor(command, error), `${command} got ${error}`);
     }
+  }
+
+  /** Describes the command for which the client has waited since `sinceMs` or longer, unless it may block. */
+  waitSince(sinceMs: number): string | undefined {
+    const [command] = this.#open;
+    if (command === undefined || BLOCKING.test(command) || Math.max(this.#sinceMs, this.#repliedMs) > sinceMs)
+      return undefined;
+    return `${this.#name} has waited for ${command} since ${Math.round(this.#sinceMs)} ms`;
   }
 
   /** The client has closed the connection. */
@@ -96,7 +109,9 @@ export class ClientMonitor {
     if (this.#circumstances.hasSmallSessions && FORGOTTEN_IN_DOUBT.test(error)) return "small session limits reached";
     if (this.#circumstances.hasSmallSessions && WITHOUT_SESSION.test(error)) return "no session left";
     if (BEFORE_SESSIONS.test(error)) return "no sessions yet";
-    if (IN_OTHER_SHARD.test(error) && this.#circumstances.haveSlotsMoved()) return "slots have moved";
+    const session = IN_OTHER_SHARD.exec(error)?.[1];
+    if (session !== undefined && this.#circumstances.sessions.hasMovedApart(session, this.#sinceMs))
+      return "slot has moved";
     return this.#pauseExcuse;
   }
 

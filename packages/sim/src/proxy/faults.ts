@@ -1,6 +1,7 @@
 import { latin1, type NodeId } from "sherd/core/base";
 import type { Connection } from "sherd/core/env";
 import { SimConnection, type SimNetwork } from "../network/index.ts";
+import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import type { SimProxy } from "./sim-proxy.ts";
 
@@ -14,6 +15,12 @@ const EVERY_MS = [
 const DURATION_MS = [10, 2_500] as const;
 /** A connection is reset this long after a write, so that the request or its reply is in flight. */
 const RESET_AFTER_MS = [0, 12] as const;
+const OWN_DURATIONS_MS: Readonly<Record<string, readonly [number, number]>> = {
+  // The harm lies near the timeouts of clients.
+  "node hangs": [300, 3_000],
+  // The request arrives long after the proxy and its client have given up on it.
+  "request delayed": [2_000, 12_000],
+};
 
 interface Target {
   readonly proxy: SimProxy;
@@ -24,20 +31,23 @@ interface Target {
 
 /** The faults of the proxies and their network. Each strikes when a proxy writes, most often a numbered request. */
 export class ProxyFaults {
+  /** The time at which the last delayed request arrives. */
+  deliveredMs = 0;
   readonly #world: World;
   readonly #network: SimNetwork;
-  readonly #nodes: readonly NodeId[];
+  readonly #hosts: readonly SimHost[];
   readonly #random: Random;
   readonly #everyMs: readonly [number, number];
   readonly #kinds: readonly (readonly [string, (target: Target) => void])[];
   #dueMs: number;
   #awaitsNumbered = false;
+  #nextHangMs = 0;
 
-  constructor(world: World, network: SimNetwork, nodes: readonly NodeId[]) {
+  constructor(world: World, network: SimNetwork, hosts: readonly SimHost[]) {
     const random = world.random.stream("proxy faults");
     this.#world = world;
     this.#network = network;
-    this.#nodes = nodes;
+    this.#hosts = hosts;
     this.#random = random;
     this.#everyMs = random.pick(EVERY_MS);
     this.#dueMs = random.between(...this.#everyMs);
@@ -51,18 +61,24 @@ export class ProxyFaults {
     return {
       reset: ({ connection }) => this.#reset(connection),
       "zombie request": ({ connection, forMs }) => {
-        connection.other?.pause();
-        this.#world.after(forMs, () => connection.other?.resume());
+        this.#delay(connection, forMs);
         this.#reset(connection);
       },
+      "request delayed": ({ connection, forMs }) => this.#delay(connection, forMs),
+      "connection dead": ({ connection }) => {
+        // The request that is being written may still arrive.
+        if (this.#random.chance(0.5)) connection.other?.dropPackets();
+        this.#world.after(0, () => connection.dropPackets());
+      },
+      "node hangs": ({ connection, forMs }) => this.#hang(connection.link.to, forMs),
       "all connections reset": ({ connection: { link } }) =>
         this.#world.after(this.#random.between(...RESET_AFTER_MS), () => network.cut(link.from, link.to)),
       "requests held": ({ connection: { link }, forMs }) => this.#block(link.from, link.to, forMs),
       "replies held": ({ connection: { link }, forMs }) => this.#block(link.to, link.from, forMs),
       "cut off": ({ proxy, forMs }) => {
-        for (const node of this.#nodes) {
-          this.#block(proxy.id, node, 2 * forMs);
-          this.#block(node, proxy.id, 2 * forMs);
+        for (const { info } of this.#hosts) {
+          this.#block(proxy.id, info.id, 2 * forMs);
+          this.#block(info.id, proxy.id, 2 * forMs);
         }
       },
       "slow replies": ({ connection: { link }, forMs }) => {
@@ -74,6 +90,22 @@ export class ProxyFaults {
         this.#world.after(forMs, () => process.resume());
       },
     };
+  }
+
+  /** The requests arrive even if the proxy closes the connection meanwhile. */
+  #delay({ other }: SimConnection, forMs: number): void {
+    other?.pause();
+    this.#world.after(forMs, () => other?.resume());
+    this.deliveredMs = Math.max(this.deliveredMs, this.#world.nowMs + forMs);
+  }
+
+  /** Hangs take at most half of the time, because they would otherwise follow the proxy until no quorum is left. */
+  #hang(node: NodeId, forMs: number): void {
+    const process = this.#hosts.find(({ info }) => info.id === node)?.process;
+    if (process === undefined || process.paused || this.#world.nowMs < this.#nextHangMs) return;
+    this.#nextHangMs = this.#world.nowMs + 2 * forMs;
+    process.pause();
+    this.#world.after(forMs, () => process.resume());
   }
 
   #reset(connection: SimConnection): void {
@@ -92,13 +124,14 @@ export class ProxyFaults {
     this.#dueMs = world.nowMs + random.between(...this.#everyMs);
     this.#awaitsNumbered = random.chance(0.7);
     const [kind, inject] = random.pick(this.#kinds);
-    const forMs = random.between(...DURATION_MS);
+    const [shortestMs, longestMs] = OWN_DURATIONS_MS[kind] ?? DURATION_MS;
+    const forMs = random.between(shortestMs, longestMs);
     world.trace.event(`fault of ${proxy.process.name} at ${connection.remote}: ${kind}, ${Math.round(forMs)} ms`);
     world.coverage.count(`proxy fault: ${kind}`);
     inject({ proxy, connection, forMs });
   }
 
-  /** Starts no further fault. Those in progress end within seconds. */
+  /** Starts no further fault. Those in progress end within seconds, but a dead connection stays dead. */
   end(): void {
     this.#dueMs = Number.POSITIVE_INFINITY;
   }

@@ -3,12 +3,14 @@ import type { ConnectionHandler, Network } from "sherd/core/env";
 import { LARGE_REPLY_LIMITS } from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS } from "sherd/core/execution/state-machine";
 import type { Sabotage, SimHost, Sizes } from "../node/index.ts";
-import type { Stage } from "../stage.ts";
+import type { Stage, Workload } from "../stage.ts";
 import { Requester } from "../workload/index.ts";
 import { Violation } from "../world/index.ts";
 import { ProxyFaults } from "./faults.ts";
+import { ImpatientWorkload } from "./impatient/workload.ts";
 import { LostWatches } from "./lost-watches.ts";
 import { RespNetwork } from "./resp-network.ts";
+import { SessionUses } from "./session-uses.ts";
 import { SimProxy } from "./sim-proxy.ts";
 
 /** The share of the hosts whose clients use a proxy. A run draws one of these. */
@@ -35,7 +37,6 @@ export class Proxies {
     const random = world.random.stream("proxies");
     this.#stage = stage;
     this.#sabotage = sabotage;
-    const haveSlotsMoved = (): boolean => stage.cluster.handovers.all.length > 0;
     this.#proxies = Array.from(
       { length: 1 + random.below(Math.min(2, stage.cluster.hosts.length)) },
       (_, at) =>
@@ -44,16 +45,20 @@ export class Proxies {
           `proxy-${at + 1}`,
           nodeId(`${at}`.padStart(40, "f")),
           hasSmallSessions(profile.sizes),
-          haveSlotsMoved,
+          new SessionUses(world, stage.cluster.handovers),
         ),
     );
     const ids = this.#proxies.map(({ id }) => id);
-    const nodes = hosts.map(({ info }) => info.id);
     this.#network = new RespNetwork(world, hosts, ids);
-    this.#faults = new ProxyFaults(world, this.#network.network, nodes);
+    this.#faults = new ProxyFaults(world, this.#network.network, hosts);
     const share = random.pick(HOST_SHARES);
     for (const [at, host] of hosts.entries())
       if (at < ids.length || random.chance(share)) host.proxy = this.#proxies[at % ids.length];
+  }
+
+  /** `mayBeFlushed` says that another workload sends FLUSHALL. */
+  impatientClients(mayBeFlushed: boolean): Workload {
+    return new ImpatientWorkload(this.#stage, this.#proxies, mayBeFlushed);
   }
 
   start(): void {
@@ -66,6 +71,7 @@ export class Proxies {
   #observed(proxy: SimProxy, network: Pick<Network, "dial">): Pick<Network, "dial"> {
     const dial: Network["dial"] = (host, port, handler) => {
       const watches = new LostWatches((key) => this.#stage.cluster.recorder.addLostWatch(key));
+      const followSessions = proxy.sessions.follow();
       const observer: ConnectionHandler = {
         onOpen: () => handler.onOpen(),
         onDrain: () => handler.onDrain(),
@@ -83,6 +89,7 @@ export class Proxies {
         close: () => connection.close(),
         write: (bytes) => {
           watches.onRequests(bytes);
+          followSessions(bytes);
           this.#faults.onWrite(proxy, connection, bytes);
           return connection.write(bytes);
         },
@@ -117,6 +124,17 @@ export class Proxies {
       if (!isServed) throw new Violation("a proxy serves while a quorum exists", `${proxy.process.name} does not`);
       requester.close();
     }
+  }
+
+  /** Waits until the delayed requests have arrived, and each client that waits then has got a reply. */
+  awaitReplies(): void {
+    const { world } = this.#stage;
+    world.run(Math.max(world.nowMs, this.#faults.deliveredMs));
+    const sinceMs = world.nowMs;
+    const waits = (): string[] => this.#proxies.flatMap((proxy) => proxy.waitsSince(sinceMs));
+    do world.runFor(POLL_MS);
+    while (waits().length > 0 && world.nowMs < sinceMs + LIVENESS_MS);
+    if (waits().length > 0) throw new Violation("every request gets a reply", waits().join("\n"));
   }
 
   /** Sends new connections to the nodes again, for the checks that mean a particular node. */

@@ -6,6 +6,7 @@ import { type HostProxy, type SimHost, SimProcess } from "../node/index.ts";
 import type { World } from "../world/index.ts";
 import { type Circumstances, ClientMonitor } from "./client-monitor.ts";
 import { RespNetwork } from "./resp-network.ts";
+import type { SessionUses } from "./session-uses.ts";
 
 /** Some proxies give up early, because the faults of a run are shorter than the production limit. */
 const SHORT_PAUSE_MS = [1_500, 5_000] as const;
@@ -18,15 +19,17 @@ export class SimProxy implements HostProxy, Circumstances {
   readonly process: SimProcess;
   readonly pauseMsMax: number;
   readonly hasSmallSessions: boolean;
-  readonly haveSlotsMoved: () => boolean;
+  readonly sessions: SessionUses;
   isShuttingDown = false;
   #proxy: RedisProxy | undefined;
+  /** The monitors of the connected clients. */
+  readonly #monitors: Set<ClientMonitor> = new Set();
   #clients = 0;
   #readyMs = 0;
   /** The last time at which the proxy had not been ready for the longest pause. */
   #expiredMs: number = Number.NEGATIVE_INFINITY;
 
-  constructor(world: World, name: string, id: NodeId, hasSmallSessions: boolean, haveSlotsMoved: () => boolean) {
+  constructor(world: World, name: string, id: NodeId, hasSmallSessions: boolean, sessions: SessionUses) {
     const random = world.random.stream(`limits of ${name}`);
     this.world = world;
     this.id = id;
@@ -35,16 +38,17 @@ export class SimProxy implements HostProxy, Circumstances {
       ? random.between(...SHORT_PAUSE_MS)
       : PROXY_LIMITS.pauseMsMax;
     this.hasSmallSessions = hasSmallSessions;
-    this.haveSlotsMoved = haveSlotsMoved;
+    this.sessions = sessions;
   }
 
   start(network: Pick<Network, "dial">, hosts: readonly SimHost[]): void {
-    const { world, process, pauseMsMax } = this;
+    const { world, process, pauseMsMax, sessions } = this;
     const random = world.random.stream(process.name);
     const env: ProxyEnv = {
       monotonicMs: () => world.age.uptimeMs + world.nowMs,
       random32: () => random.u32(),
       log(_level, message, fields) {
+        sessions.hasBeenRefused ||= message.startsWith("a session cannot be opened");
         world.coverage.count(`proxy log: ${message.replace(/\d+/g, "#").slice(0, 40)}`);
         world.trace.event(`${process.name}: ${message} ${JSON.stringify(fields ?? {})}`);
       },
@@ -74,11 +78,12 @@ export class SimProxy implements HostProxy, Circumstances {
     return this.#expiredMs >= sinceMs;
   }
 
-  accept(socket: ClientSocket): Pick<ProxyClient, "onData" | "onClose"> | undefined {
+  accept(socket: ClientSocket): Pick<ProxyClient, "onData" | "onEnd" | "onClose"> | undefined {
     this.#clients += 1;
     const remoteAddress = `10.0.0.1:${this.#clients % 2 ** 16}`;
     const monitor = new ClientMonitor(`client ${this.#clients} of ${this.process.name}`, this);
     const closing = (close: () => void) => (): void => {
+      this.#monitors.delete(monitor);
       monitor.onClosed();
       close();
     };
@@ -96,16 +101,25 @@ export class SimProxy implements HostProxy, Circumstances {
       socket.close();
       return undefined;
     }
+    this.#monitors.add(monitor);
+    const leaving = (leave: () => void) => (): void => {
+      this.#monitors.delete(monitor);
+      monitor.onLeft();
+      leave();
+    };
     return {
       onData(chunk) {
         monitor.onInput(chunk);
         client.onData(chunk);
       },
-      onClose() {
-        monitor.onLeft();
-        client.onClose();
-      },
+      onEnd: leaving(() => client.onEnd()),
+      onClose: leaving(() => client.onClose()),
     };
+  }
+
+  /** Describes the clients that have waited for one reply since `sinceMs` or longer. */
+  waitsSince(sinceMs: number): string[] {
+    return [...this.#monitors].flatMap((monitor) => monitor.waitSince(sinceMs) ?? []);
   }
 
   beginShutdown(): void {

@@ -22,7 +22,8 @@ export type WorkloadName =
   | "search-alterations"
   | "search-further-fields"
   | "search-tag-values"
-  // The clients of the RESP port use proxies.
+  // The clients of the RESP port use proxies. Impatient clients need "proxies".
+  | "impatient-clients"
   | "proxies";
 
 export type WorkloadNames = readonly WorkloadName[];

@@ -1,0 +1,62 @@
+import { Violation } from "../world/index.ts";
+
+const ORDER = "an abandoned write never takes effect after a later one";
+const ONCE = "a write through a proxy takes effect once";
+
+/** One write on one key, through one proxy. A client's resend is another write. All times are moments. */
+export interface KeyWrite {
+  /** A unique name. Unless the write is a pop, it adds this name to the end of the key's value. */
+  readonly name: string;
+  readonly isPop: boolean;
+  /**
+   * The write blocks, or does not declare its key. A proxy cannot order such a write with those of a client that still
+   * seems to be connected, so the rule applies from the moment at which the close reaches the proxy.
+   */
+  readonly needsNotice: boolean;
+  readonly sent: number;
+  isAcknowledged: boolean;
+  /** The element that an acknowledged pop has returned. */
+  popped?: string;
+  /** When the client closed its connection without a reply, and when the proxy was told. */
+  abandoned?: { readonly closed: number; readonly noticed: number };
+}
+
+export interface KeyHistory {
+  readonly key: string;
+  readonly writes: readonly KeyWrite[];
+  /** The names in the key's final value, in their order. */
+  readonly names: readonly string[];
+  /** Another client may have flushed the key. */
+  readonly mayBeFlushed: boolean;
+  /** If false, the order of abandoned writes is not checked. */
+  readonly isOrdered: boolean;
+}
+
+function mustPrecede({ abandoned, needsNotice }: KeyWrite, later: KeyWrite): boolean {
+  if (abandoned === undefined) return false;
+  return later.sent > (needsNotice || later.needsNotice ? abandoned.noticed : abandoned.closed);
+}
+
+/** Checks that no write took effect twice, was lost, or took effect after one that was sent after its client had left. */
+export function checkAbandonedWrites({ key, writes, names, mayBeFlushed, isOrdered }: KeyHistory): void {
+  const seen = [...names, ...writes.flatMap(({ popped }) => popped ?? [])];
+  const extra = seen.find((name, at) => seen.indexOf(name) !== at || !writes.some((write) => write.name === name));
+  if (extra !== undefined) throw new Violation(ONCE, `${key} got ${extra} more often than it was sent: ${seen.join()}`);
+  const lost = writes.filter(
+    ({ isPop, isAcknowledged, name }) => !mayBeFlushed && !isPop && isAcknowledged && !seen.includes(name),
+  );
+  const pops = writes.filter(({ isPop, isAcknowledged }) => isPop && !isAcknowledged);
+  const loss = `${key} has lost ${lost.map(({ name }) => name).join()}, and its pops without a result are [${pops.map(({ name }) => name).join()}]`;
+  if (lost.length > pops.length) throw new Violation(ONCE, loss);
+  if (!isOrdered) return;
+
+  // A pop that may have taken an element may also have taken any earlier one, so counting them is enough.
+  for (const [at, push] of lost.toSorted((left, right) => right.sent - left.sent).entries())
+    if (pops.filter((pop) => !mustPrecede(pop, push)).length <= at) throw new Violation(ORDER, loss);
+  const applied = names.flatMap((name) => writes.filter((write) => write.name === name));
+  for (const [at, write] of applied.entries()) {
+    const later = applied.slice(0, at).find((other) => mustPrecede(write, other));
+    if (later !== undefined)
+      throw new Violation(ORDER, `${key} has the abandoned ${write.name} after ${later.name}: ${names.join()}`);
+  }
+}

@@ -1,0 +1,67 @@
+import type { Argv } from "../../checkers/model/index.ts";
+import type { Random } from "../../world/index.ts";
+
+/** Writes append their names to the logs, which are strings, or push them onto the stack, which is a list. */
+export interface Keys {
+  /** The first two are in one slot. */
+  readonly logs: readonly [string, string, string];
+  readonly stack: string;
+}
+
+/** A command or a transaction that writes once to each of its keys. See `KeyWrite` for the flags. */
+export interface Request {
+  readonly kind: string;
+  readonly keys: readonly string[];
+  readonly isPop?: true;
+  readonly needsNotice?: true;
+  commands(name: string): readonly Argv[];
+}
+
+export const SEPARATOR = ",";
+const PIPELINE_MAX = 4;
+const SCRIPT = "for _, key in ipairs(KEYS) do redis.call('append', key, ARGV[1]) end return 1";
+const UNDECLARED_SCRIPT = "return redis.call('append', ARGV[2], ARGV[1])";
+
+export const keysOf = (name: string): Keys => ({
+  logs: [`{left:${name}}a`, `{left:${name}}b`, `{far:${name}}c`],
+  stack: `{left:${name}}stack`,
+});
+
+export const isStack = (key: string): boolean => key.endsWith("stack");
+
+export const addTo = (key: string): Request => ({
+  kind: "single write",
+  keys: [key],
+  commands: (name) => [isStack(key) ? ["rpush", key, name] : ["append", key, name + SEPARATOR]],
+});
+
+function drawRequest(random: Random, { logs, stack }: Keys): Request {
+  const [first, second, far] = logs;
+  const keys = random.pick([[first], [first, second], [second, first], [far, first]]);
+  return random.pick<Request>([
+    ...[...logs, stack].map(addTo),
+    { kind: "pop", keys: [stack], isPop: true, commands: () => [["rpop", stack]] },
+    {
+      kind: "transaction",
+      keys,
+      commands: (name) => [["multi"], ...keys.flatMap((key) => addTo(key).commands(name)), ["exec"]],
+    },
+    { kind: "script", keys, commands: (name) => [["eval", SCRIPT, `${keys.length}`, ...keys, name + SEPARATOR]] },
+    {
+      kind: "script with an undeclared key",
+      keys: [first],
+      needsNotice: true,
+      commands: (name) => [["eval", UNDECLARED_SCRIPT, "1", second, name + SEPARATOR, first]],
+    },
+  ]);
+}
+
+export function drawPipeline(random: Random, keys: Keys): readonly Request[] {
+  if (random.chance(0.1)) {
+    const command = ["brpop", keys.stack, random.pick(["0.1", "1"])];
+    return [{ kind: "blocking pop", keys: [keys.stack], isPop: true, needsNotice: true, commands: () => [command] }];
+  }
+  return Array.from({ length: random.chance(0.5) ? 1 : 1 + random.below(PIPELINE_MAX) }, () =>
+    drawRequest(random, keys),
+  );
+}

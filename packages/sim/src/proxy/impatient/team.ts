@@ -1,0 +1,71 @@
+import type { KeyWrite } from "../../checkers/index.ts";
+import type { Random } from "../../world/index.ts";
+import type { SimProxy } from "../sim-proxy.ts";
+import { ImpatientClient, type Peers } from "./client.ts";
+import { addTo, drawPipeline, keysOf, type Request } from "./requests.ts";
+
+const CLIENTS = 3;
+const RESENDS_MAX = 2;
+/** The keys change after this many writes. In a long history, some abandoned pop would explain any lost element. */
+const WRITES_PER_KEYS = 20;
+
+/** A few clients of one proxy that write to the same keys. */
+export class Team implements Peers {
+  readonly proxy: SimProxy;
+  readonly database: number;
+  readonly writesByKey: Map<string, KeyWrite[]> = new Map();
+  readonly #name: string;
+  readonly #random: Random;
+  readonly #clients: readonly ImpatientClient[];
+  #writes = 0;
+  #isStopped = false;
+
+  constructor(name: string, proxy: SimProxy, database: number) {
+    this.proxy = proxy;
+    this.database = database;
+    this.#name = name;
+    this.#random = proxy.world.random.stream(`team ${name}`);
+    this.#clients = Array.from({ length: CLIENTS }, (_, at) => new ImpatientClient(`impatient ${name}/${at}`, this));
+  }
+
+  get isIdle(): boolean {
+    return this.#clients.every(({ isIdle }) => isIdle);
+  }
+
+  start(thinkMsMax: number): void {
+    const random = this.#random;
+    const next = (): void => {
+      const keys = keysOf(`${this.#name}:${Math.floor(this.#writes / WRITES_PER_KEYS)}`);
+      this.#send(drawPipeline(random, keys), random.below(RESENDS_MAX + 1));
+      if (!this.#isStopped) this.proxy.world.after(random.between(0, thinkMsMax), next);
+    };
+    next();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #send(requests: readonly Request[], resends: number): void {
+    const idle = this.#clients.filter(({ isIdle }) => isIdle);
+    if (idle.length > 0 && !this.#isStopped) this.#random.pick(idle).send(requests, resends);
+  }
+
+  record({ keys, isPop, needsNotice }: Request): KeyWrite {
+    this.#writes += 1;
+    const write = {
+      name: `${this.#name}w${this.#writes}`,
+      isPop: isPop === true,
+      needsNotice: needsNotice === true,
+      sent: this.proxy.world.moment(),
+      isAcknowledged: false,
+    };
+    for (const key of keys) this.writesByKey.set(key, [...(this.writesByKey.get(key) ?? []), write]);
+    return write;
+  }
+
+  /** A client that is already connected has the best chance to overtake an abandoned write. */
+  onAbandoned(requests: readonly Request[]): void {
+    if (this.#random.chance(0.6)) this.#send([addTo(this.#random.pick(requests.flatMap(({ keys }) => keys)))], 0);
+  }
+}
