@@ -1,6 +1,7 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
 import type { ConnectionHandler } from "sherd/core/env";
-import { Output, Upstream } from "sherd/core/proxy/client";
+import { Output, PendingWrites, Upstream } from "sherd/core/proxy/client";
+import { Cancellations } from "sherd/core/proxy/sites";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { WorkloadNames } from "../workload/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -92,13 +93,42 @@ const givesUpEarly = (): Sabotage =>
     },
   }));
 
+/** A hedge is an attempt whose number is also in flight on another open connection. */
+function hedgeUnnumbered(): Sabotage {
+  const sentByConnection = new Set<Set<string>>();
+  return {
+    proxyNetwork: (network) => ({
+      dial(host, port, handler) {
+        const sent = new Set<string>();
+        sentByConnection.add(sent);
+        const edit = (header: string, words: string): string => {
+          const isHedge = [...sentByConnection].some((other) => other !== sent && other.has(header));
+          sent.add(header);
+          return isHedge ? `*${Number(words) - 4}\r\n` : header;
+        };
+        const onClose: ConnectionHandler["onClose"] = (reason) => {
+          sentByConnection.delete(sent);
+          handler.onClose(reason);
+        };
+        const connection = network.dial(host, port, replaceMethods(handler, { onClose }));
+        return replaceMethods(connection, {
+          write: (bytes) => connection.write(latin1Bytes(latin1(bytes).replace(new RegExp(ONCE, "g"), edit))),
+          close() {
+            sentByConnection.delete(sent);
+            connection.close();
+          },
+        });
+      },
+    }),
+  };
+}
+
 const proxied = (...workloads: WorkloadNames): Pick<Bug, "workloads" | "startsNew"> => ({
   workloads: ["proxies", ...workloads],
   startsNew: true,
 });
 
-/** Bugs in the proxy. */
-export const proxyBugs: readonly Bug[] = withProfile("crashes", [
+const withPatientClients = withProfile("crashes", [
   {
     name: "proxy-renumbers-repeat",
     what: "the proxy repeats a write under a new sequence number",
@@ -142,3 +172,44 @@ export const proxyBugs: readonly Bug[] = withProfile("crashes", [
     breaks: "a proxy hides faults from its clients",
   },
 ]);
+
+const withImpatientClients = withProfile("proxy", [
+  {
+    name: "proxy-overtakes-closed-client",
+    what: "later writes do not wait for those of a client that has just closed its connection",
+    make: () => patched(PendingWrites, () => ({ claimAsAbandoned() {} })),
+    ...proxied("impatient-clients"),
+    breaks: "an abandoned write never takes effect after a later one",
+  },
+  {
+    name: "proxy-overtakes-overdue-write",
+    what: "later writes wait for an overdue one only once the proxy has seen its client's close",
+    make: () => patched(PendingWrites, () => ({ claimAsOverdue() {} })),
+    ...proxied("impatient-clients"),
+    breaks: "an abandoned write never takes effect after a later one",
+  },
+  {
+    name: "proxy-skips-cancellation",
+    what: "an abandoned write that is still on its way to a shard is not cancelled",
+    make: () => patched(Cancellations, () => ({ add: (write) => write.onDone() })),
+    ...proxied("impatient-clients"),
+    breaks: "an abandoned write never takes effect after a later one",
+  },
+  {
+    name: "proxy-hedges-unnumbered",
+    what: "the attempt through a second node lacks the sequence number of the first",
+    make: hedgeUnnumbered,
+    ...proxied("impatient-clients"),
+    breaks: "a write through a proxy takes effect once",
+  },
+  {
+    name: "proxy-trusts-dead-connection",
+    what: "a request on a silent connection is neither hedged nor given a deadline",
+    make: () => patched(Upstream, () => ({ tick() {} })),
+    ...proxied("impatient-clients"),
+    breaks: "every request gets a reply",
+  },
+]);
+
+/** Bugs in the proxy. */
+export const proxyBugs: readonly Bug[] = [...withPatientClients, ...withImpatientClients];
