@@ -30,6 +30,7 @@ export const INVARIANTS = [
   "a full link causes no election",
   "a lagging replica gets no needless copy",
   "a proxy hides faults from its clients",
+  "a proxy serves while a quorum exists",
   "a write through a proxy takes effect once",
   "an abandoned write never takes effect after a later one",
   "every request gets a reply",

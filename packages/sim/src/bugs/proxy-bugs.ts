@@ -207,7 +207,7 @@ const withImpatientClients = withProfile("proxy", [
     what: "a request on a silent connection is neither hedged nor given a deadline",
     make: () => patched(Upstream, () => ({ tick() {} })),
     ...proxied("impatient-clients"),
-    breaks: "every request gets a reply",
+    breaks: ["every request gets a reply", "a proxy serves while a quorum exists"],
   },
 ]);
 
