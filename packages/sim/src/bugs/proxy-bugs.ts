@@ -141,7 +141,12 @@ const withPatientClients = withProfile("crashes", [
     what: "the proxy sends a blocking pop without a sequence number, and repeats it",
     make: popUnnumbered,
     ...proxied("queues"),
-    breaks: ["blocked clients get each element once", "no client stays blocked while its key has an element"],
+    // Without its number the pop blocks on the node, and a push then waits behind it as behind any overdue write.
+    breaks: [
+      "every request gets a reply",
+      "blocked clients get each element once",
+      "no client stays blocked while its key has an element",
+    ],
   },
   {
     name: "proxy-forgets-watch",
