@@ -57,3 +57,6 @@ export const NO_REGISTRY: RegExp = /ENOTFOUND|ECONNREFUSED|EAI_AGAIN|ENETUNREACH
 /** Matches Maven's output when Maven Central is unreachable. Any other failure of Maven must fail the test. */
 export const NO_MAVEN_CENTRAL: RegExp =
   /Unknown host|failure in name resolution|Connection refused|Network is unreachable/;
+
+/** Matches Bundler's output when RubyGems is unreachable. Any other failure of Bundler must fail the test. */
+export const NO_RUBYGEMS: RegExp = /Could not reach host|Could not fetch specs from/;

@@ -1,8 +1,9 @@
 # sidekiq -r ./with_sidekiq.rb enqueues the jobs of the standard input, and runs them. See test/harness/network/queue-program.ts.
 require "sidekiq"
+require_relative "requests"
 
 $stdout.sync = true
-Redis.silence_deprecations = true
+Redis.silence_deprecations = true if defined?(Redis)
 
 class Work
   include Sidekiq::Worker
@@ -17,13 +18,6 @@ Sidekiq.configure_server do |config|
   config.logger.level = Logger::WARN
   config.error_handlers << proc { |error| print "error #{error.inspect}\n" }
   config.on(:startup) do
-    Thread.new do
-      $stdin.each_line(chomp: true) do |job|
-        Work.perform_async(job)
-        print "pushed #{job}\n"
-      rescue StandardError => error
-        print "error #{error.inspect}\n"
-      end
-    end
+    Thread.new { serve_requests(Sidekiq.redis_pool) { |job| Work.perform_async(job) } }
   end
 end

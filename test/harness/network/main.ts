@@ -5,6 +5,7 @@ import { cutOffNode, operatorFirewall, powerLoss, powerLossUnderPrograms, shardD
 import { Lab, type Scenario } from "./lab.ts";
 import { brokenLink, closedPeerPort, flappingNode } from "./peer-scenarios.ts";
 import { distantNode, droppedLargePackets, lostPackets } from "./poor-link-scenarios.ts";
+import { queuesWithShortHangs } from "./queue-hangs.ts";
 import { queuesThroughProxy, queuesWithoutProxy } from "./queue-scenarios.ts";
 import { firstSentinelFails, firstSentinelFailsWithRoles } from "./sentinel-scenarios.ts";
 
@@ -26,6 +27,7 @@ const SCENARIOS = {
   distantNode,
   queuesThroughProxy,
   queuesWithoutProxy,
+  queuesWithShortHangs,
 };
 export type ScenarioName = keyof typeof SCENARIOS;
 

@@ -23,6 +23,9 @@ export interface Tally {
  * Drives a program of `test/compat/queues`, which connects to REDIS_URL with its library's default settings. It enqueues
  * each line of its standard input as a job, and then prints `pushed JOB`. Its workers increment `count:NAME` for each
  * job, and print `ran JOB`. It prints `error TEXT` for each exception, and retries nothing itself.
+ *
+ * The programs for Ruby and Jedis also take lines with a `SET` or an `INCR`. They run these concurrently, and print
+ * `wrote KEY` or `failed KEY`.
  */
 export class QueueProgram {
   readonly name: string;
@@ -31,6 +34,7 @@ export class QueueProgram {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #pushed = new Set<number>();
   readonly #ran = new Set<number>();
+  readonly #writes = new Map<string, (isAcknowledged: boolean) => void>();
   #sent = 0;
   #highestRan = 0;
   #runs = 0;
@@ -70,6 +74,12 @@ export class QueueProgram {
     }
   }
 
+  /** Returns whether the library has acknowledged the command. A key can have only one write in flight. */
+  write(...command: ["SET", key: string, value: string] | ["INCR", key: string]): Promise<boolean> {
+    this.#child.stdin.write(`${command.join(" ")}\n`);
+    return new Promise((resolve) => this.#writes.set(command[1], resolve));
+  }
+
   /** Returns the longest time since the last call in which jobs were outstanding and none ran. */
   takeLongestPauseMs(): number {
     const longestMs = this.#longestPauseMs;
@@ -88,10 +98,13 @@ export class QueueProgram {
   }
 
   #onLine(line: string): void {
-    const [, event, job] = /^(pushed|ran) (\d+)$/.exec(line) ?? [];
-    if (event === "pushed") this.#pushed.add(Number(job));
-    else if (event === "ran") this.#onRun(Number(job));
-    else {
+    const [, event, subject = ""] = /^(pushed|ran|wrote|failed) (\S*\d)$/.exec(line) ?? [];
+    if (event === "pushed") this.#pushed.add(Number(subject));
+    else if (event === "ran") this.#onRun(Number(subject));
+    else if (event !== undefined) {
+      this.#writes.get(subject)?.(event === "wrote");
+      this.#writes.delete(subject);
+    } else {
       if (line.startsWith("error ")) this.#errors += 1;
       if (this.lines.length < LINES_KEPT_MAX) this.lines.push(line);
     }

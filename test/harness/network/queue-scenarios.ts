@@ -45,6 +45,21 @@ const FAULTS = {
   "cut from its peers": dropping(withPeers),
 } satisfies Record<string, Fault>;
 
+/** Returns the node that the proxy uses, and the leader of the only shard. */
+export async function rolesOf(lab: Lab, load: QueueLoad): Promise<{ readonly used: string; readonly leader: string }> {
+  const leader = await eventually("one leader", WAIT_MS_MAX, async () => {
+    const leads = await Promise.all(lab.hosts.map((host) => lab.leadsShard(host)));
+    return leads.filter(Boolean).length === 1 ? lab.hosts[leads.indexOf(true)] : undefined;
+  });
+  const info = Buffer.from((await load.call("CLIENT", "INFO")) as Uint8Array).toString();
+  return { used: lab.hostAt(/laddr=([\d.]+)/.exec(info)?.[1]), leader };
+}
+
+export async function allReady(lab: Lab): Promise<void> {
+  for (const each of lab.hosts)
+    await until(`${each} to be ready`, async () => (await lab.http(each, "/readyz")).status === 200);
+}
+
 /** Injects faults into the cluster behind a proxy, and reports the pauses of a plain writer and of each library. */
 class ProxyFaults {
   readonly #lab: Lab;
@@ -57,14 +72,8 @@ class ProxyFaults {
     this.#writer = writer;
   }
 
-  async roles(): Promise<{ readonly used: string; readonly leader: string }> {
-    const lab = this.#lab;
-    const leader = await eventually("one leader", WAIT_MS_MAX, async () => {
-      const leads = await Promise.all(lab.hosts.map((host) => lab.leadsShard(host)));
-      return leads.filter(Boolean).length === 1 ? lab.hosts[leads.indexOf(true)] : undefined;
-    });
-    const info = Buffer.from((await this.#load.call("CLIENT", "INFO")) as Uint8Array).toString();
-    return { used: lab.hostAt(/laddr=([\d.]+)/.exec(info)?.[1]), leader };
+  roles(): ReturnType<typeof rolesOf> {
+    return rolesOf(this.#lab, this.#load);
   }
 
   /** Returns the roles once the proxy uses a follower. */
@@ -87,8 +96,7 @@ class ProxyFaults {
       const end = await FAULTS[kind](lab, host);
       await load.worksAgain();
       await end();
-      for (const each of lab.hosts)
-        await until(`${each} to be ready`, async () => (await lab.http(each, "/readyz")).status === 200);
+      await allReady(lab);
       await load.worksAgain();
     });
     report(`${kind}, ${role}`, pauseMs);
@@ -111,7 +119,7 @@ class ProxyFaults {
   }
 }
 
-const ONE_SHARD = { preset: "redis", shards: 1, plaintext: true } as const;
+export const ONE_SHARD = { preset: "redis", shards: 1, plaintext: true } as const;
 
 export const queuesThroughProxy: Scenario = {
   ...ONE_SHARD,
