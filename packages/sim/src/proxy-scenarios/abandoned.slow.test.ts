@@ -160,6 +160,25 @@ test("a write is cancelled in the shard to which its slot has moved", () => {
   expect(next.ask("GET a")).toEqual(["new"]);
 });
 
+test("an old copy of the session does not revive a cancelled write when slots move back", () => {
+  const { run, site, client, next, admin } = start();
+  const reshard = (shards: number): void => {
+    expect(admin.ask(`CLUSTER RESHARD ${shards}`)[0]).not.toMatch(/^-/);
+    run.runFor(500);
+    site.waitUntil("the move", () => run.node.node!.map.reshard === undefined);
+  };
+  reshard(2);
+  const zombie = site.delayRequest("old", () => client.send("SET k old"));
+  run.runFor(250);
+  client.events!.onClose();
+  next.ask("SET k new");
+  run.runFor(62_000);
+  reshard(1);
+  zombie.deliver();
+  run.runFor(500);
+  expect(next.ask("GET k")).toEqual(["new"]);
+});
+
 test("a write fails without effect if an earlier one cannot be cancelled in time", () => {
   const { run, site, client, next } = start(1, { pauseMsMax: 2_000 });
   site.delayRequest("old", () => client.send("SET k old"));

@@ -144,6 +144,20 @@ test("the proxy stays with a node that has announced a long command", () => {
   expect(run.node).not.toBe(node);
 });
 
+test("a blocked client does not wait for a move that is put off", () => {
+  const { run, site, client } = start();
+  const first = run.node;
+  first.process!.pause();
+  site.waitUntil("a move", () => run.node !== first);
+  first.process!.resume();
+  run.runFor(2_000);
+  client.ask("SET k awake");
+  client.send("BRPOP jobs 1");
+  run.runFor(50);
+  run.node.process!.pause();
+  expect(run.timeOf(() => expect(client.take(1)).toEqual(["nil"]))).toBeLessThan(1_900);
+});
+
 test("each move raises the patience for a while, and the proxy does not return at once", () => {
   const { run, site } = start();
   const left: unknown[] = [];

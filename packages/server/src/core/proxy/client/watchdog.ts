@@ -31,7 +31,7 @@ export interface Watched extends Identity {
   /** The size of the commands that a hedge may have to send. */
   readonly jobBytes: number;
   onHedgeWon(hedge: Hedge): void;
-  /** `isPrecaution` says that nothing shows a fault: a blocked client waits at a node that cannot be asked. */
+  /** `isPrecaution` says that the connection may be intact: a blocked client waits at a node that cannot be asked. */
   onDeadline(silentMs: number, isPrecaution: boolean): void;
 }
 
@@ -75,6 +75,7 @@ export class Watchdog {
     silence.ms += elapsedMs;
     if (silence.isPastDeadline(exchange.options.isHandshake === true ? HANDSHAKE_MS_MAX : UNCONFIRMED_MS_MAX))
       return this.#upstream.onDeadline(silence.ms, this.#client.isBlocked && !silence.isLost);
+    if (greeted !== undefined && this.#shouldWaitElsewhere(target)) return this.#upstream.onDeadline(silence.ms, true);
     if (greeted !== undefined && silence.takeCheck()) target.site.choice.current?.check(greeted, silence);
     if (silence.ms >= SLOW_MS && this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
   }
@@ -98,6 +99,13 @@ export class Watchdog {
     this.hedge.link.close();
     this.hedge = undefined;
     this.#shared.hedges.end(false);
+  }
+
+  /** A blocking wait is not hedged, and its client may time out before the proxy's patience ends. */
+  #shouldWaitElsewhere(target: Target): boolean {
+    const { sites } = this.#shared;
+    if (!this.#client.isBlocked || target !== sites.target || !target.site.choice.isSilent) return false;
+    return !this.#upstream.isPinned && (sites.detour ?? sites.alternativeTo(target, true)) !== undefined;
   }
 
   #mayHedge({ isNodeWorking }: Silence): boolean {

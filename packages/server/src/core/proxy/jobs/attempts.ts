@@ -222,7 +222,9 @@ export class Attempts {
     const session = this.#session;
     const untilMs = shared.env.monotonicMs() + REQUEST_MS_MAX;
     this.release();
-    while (session?.owner !== undefined && shared.env.monotonicMs() < untilMs) yield upstream.pause.wakeAtTick();
+    const cancellation = session?.owner;
+    while (session !== undefined && session.owner === cancellation && shared.env.monotonicMs() < untilMs)
+      yield upstream.pause.wakeAtTick();
   }
 
   /** Ends the request after the verdict `unknown` or the longest pause, and returns the reply for its writes. */
@@ -248,6 +250,7 @@ export class Attempts {
   /** A late attempt must not overwrite a later write, so all writes on the request's keys wait until none can run. */
   #cancel(session: Session): void {
     const { order, cancellations } = this.#caller.shared;
+    session.hasStrayAttempt = true;
     const footprint = footprintOf(this.#commands);
     const onDone = order.claimForAll(footprint);
     const cancellation = { session, slot: this.#slot, onDone };
@@ -256,7 +259,10 @@ export class Attempts {
   }
 
   #final(): Verdict {
-    if (this.isInDoubt && this.isNumbered) coverageProbe("proxy: write in doubt resolved");
+    if (this.isInDoubt && this.#session !== undefined) {
+      coverageProbe("proxy: write in doubt resolved");
+      this.#session.hasStrayAttempt = true;
+    }
     this.isInDoubt = false;
     return "final";
   }

@@ -2,7 +2,16 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from "../../base/index.ts";
 import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv } from "../options.ts";
-import { errorKindOf, type Frame, isError, isRetryable, jsonOf, lineOf } from "../wire/index.ts";
+import {
+  errorKindOf,
+  type Frame,
+  isError,
+  isOwnError,
+  isRetryable,
+  jsonOf,
+  lineOf,
+  startsWith,
+} from "../wire/index.ts";
 import type { Session } from "./session-pool.ts";
 import { SideRequest } from "./side-request.ts";
 import type { Sites, Target } from "./sites.ts";
@@ -37,6 +46,7 @@ interface Queue {
 }
 
 const isDenial = (reply: Frame): boolean => ["NOAUTH", "NOPERM"].includes(errorKindOf(reply) ?? "");
+const isStoredError = (reply: Frame): boolean => isOwnError(reply) && !startsWith(reply, "-ERR unknown command");
 const isTransient = (reply: Frame): boolean => isRetryable(reply, false) || errorKindOf(reply) === "INDETERMINATE";
 
 /**
@@ -113,7 +123,7 @@ export class Cancellations {
     for (const [write, step] of queue.steps) {
       const { session, slot } = write;
       // A write at a former site cannot overwrite anything here.
-      if (session.pool !== site.sessions) this.#finish(queue, write);
+      if (session.pool !== site.sessions) this.#finish(queue, write, false);
       else if (step === "close") writes.set(write, session.pool.commandsToCloseCopies(session, slot));
       else writes.set(write, [encodeCommand(["SHERD.CANCELSLOT", `${slot}`, session.id, `${session.sequence}`])]);
       if (writes.size === WRITES_PER_REQUEST_MAX) break;
@@ -140,16 +150,17 @@ export class Cancellations {
 
   /** Returns whether the write has completed a step. */
   #judge(queue: Queue, write: Cancellation, replies: readonly Frame[]): boolean {
-    const error = replies.find(isError);
+    const isCancel = queue.steps.get(write) === "cancel";
+    const error = replies.find((reply) => isError(reply) && !(isCancel && isStoredError(reply)));
     if (error === undefined) {
       coverageProbe("proxy: write in doubt cancelled");
       this.#offers = undefined;
-      this.#finish(queue, write);
+      this.#finish(queue, write, isCancel);
       return true;
     }
     if (isTransient(error)) return false;
     if (isDenial(error)) this.#offers = 0;
-    else if (queue.steps.get(write) === "cancel") {
+    else if (isCancel) {
       queue.steps.set(write, "close");
       return true;
     }
@@ -158,10 +169,12 @@ export class Cancellations {
     return false;
   }
 
-  #finish(queue: Queue, write: Cancellation): void {
+  #finish(queue: Queue, write: Cancellation, isSessionUsable: boolean): void {
+    const { session } = write;
     queue.steps.delete(write);
     this.size -= 1;
-    write.session.pool.retire(write.session, write);
+    if (isSessionUsable) session.pool.giveBack(session, write, this.#env.monotonicMs());
+    else session.pool.retire(session, write);
     write.onDone();
   }
 }

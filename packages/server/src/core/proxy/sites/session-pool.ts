@@ -22,6 +22,11 @@ export interface Session {
   /** The last sequence number that was used. */
   sequence: number;
   returnedMs: number;
+  /**
+   * An attempt without a reply may still arrive. The session must then expire instead of being closed. Closing would erase
+   * the record of its numbers, and a move of slots could bring back an older copy, in which the attempt would run.
+   */
+  hasStrayAttempt: boolean;
   /** Who may use the session: its pool while it is idle, and nobody once it is retired. */
   owner: object | undefined;
 }
@@ -88,6 +93,7 @@ export class SessionPool {
       openedMs: nowMs,
       sequence: base,
       returnedMs: nowMs,
+      hasStrayAttempt: false,
       owner,
     };
   }
@@ -102,11 +108,11 @@ export class SessionPool {
     else idle.push(session);
   }
 
-  /** Gives up a session, which is closed later. */
+  /** Gives up a session, which is closed later or expires. */
   retire(session: Session, owner: object): void {
     this.handOver(session, owner, undefined);
     this.size -= 1;
-    if (this.#retired.length < RETIRED_MAX) this.#retired.push(session);
+    if (!session.hasStrayAttempt && this.#retired.length < RETIRED_MAX) this.#retired.push(session);
   }
 
   /** Retires the sessions that have been idle for too long. An infinite time retires all idle ones. */
