@@ -7,6 +7,7 @@ import { type ClientHost, RespSockets } from "../resp/server.ts";
 import type { SocketLimit } from "../socket-limit.ts";
 import { listenOnPath } from "../unix-socket.ts";
 import { type InheritedSocket, listenOnInherited } from "./inherited-sockets.ts";
+import { InputOrder } from "./input-order.ts";
 
 /** A TCP address, or the path of a Unix socket. */
 export type ClientAddress = { readonly host: string; readonly port: number } | { readonly path: string };
@@ -35,7 +36,12 @@ export class ClientPorts {
   constructor(proxy: Pick<RedisProxy, "accept">, options: ClientPortsOptions) {
     this.#options = options;
     const settings = { tcpKeepaliveSeconds: options.keepaliveMs / 1_000 };
-    this.#host = { open: (socket) => proxy.accept(socket), rejected: 0, settings };
+    const order = new InputOrder();
+    const open: ClientHost<ProxyClient>["open"] = (socket) => {
+      const client = proxy.accept(socket);
+      return client && order.wrap(client);
+    };
+    this.#host = { open, rejected: 0, settings };
     this.#sockets = new RespSockets(this.#host, false, options.socketLimit);
   }
 
