@@ -106,6 +106,26 @@ test("writes on a hot key do not wait for each other", () => {
   expect(run.proxy.counts.rounds - rounds).toBe(crowd.length);
 });
 
+test.each([false, true])("slow writes on a hot key form no convoy (clients time out: %s)", (doTimeOut) => {
+  const { run, site } = start();
+  site.onWrite = (wire, text) => {
+    if (!text.includes("hot")) return;
+    wire.delayed = [];
+    site.world.after(280, () => wire.deliver());
+  };
+  for (let turn = 0; turn < 60; turn += 1) {
+    const [waiting, hasty] = [run.connect(), run.connect()];
+    waiting.send("INCR hot");
+    if (doTimeOut) {
+      site.world.after(250, () => waiting.events!.onClose());
+      hasty.send("INCR hot");
+      hasty.events!.onClose();
+    } else hasty.send(`SET other${turn} 1`);
+    run.runFor(140);
+  }
+  expect(run.timeOf(() => run.connect().ask("INCR hot"))).toBeLessThan(2_000);
+});
+
 test("a client that does not read, or has not logged in, holds up nobody", () => {
   const { run, client, next, admin } = start();
   client.ask(["SET", "big", "x".repeat(1_200_000)]);

@@ -105,7 +105,7 @@ export class Client implements ProxyClient, Caller {
     if (this.#isDone || this.#isIdle || this.output.isBackedUp) writes.release();
     else if (this.ending === "ended") writes.claimAsAbandoned();
     else if (this.isBlocked) writes.release();
-    else if (this.#isOverdue) writes.claimAsOverdue();
+    else if (this.#isOverdue) writes.claimAsOverdue(this.#isSocketPaused);
   }
 
   awaitInput(): void {
@@ -164,7 +164,7 @@ export class Client implements ProxyClient, Caller {
   #isOver(): boolean {
     const { active, detour } = this.shared.sites;
     const hasNoNode = active?.choice.isSilent === true && detour === undefined;
-    const isPaused = this.#isAbandoned || this.upstream.pause.isActive || hasNoNode;
+    const isPaused = this.#isAbandoned || this.upstream.pause.isActive || hasNoNode || this.writes.isCongested;
     if (!isPaused || !this.mayBeGone) return this.#isClosing && !this.mustFinish;
     if (this.isUrgent) this.dismiss("it has closed its side during a pause, so its remaining commands are dropped");
     return true;
@@ -227,13 +227,19 @@ export class Client implements ProxyClient, Caller {
     const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
     // A write that has only waited for its turn counts too, because it may now be dropped.
     if (command === undefined || !(this.mustFinish || waitedMs >= TIMEOUT_MS_MIN)) return;
+    if (waitedMs >= TIMEOUT_MS_MIN) this.shared.order.lastTimeoutMs = env.monotonicMs();
     counts.abandoned += 1;
     counts.abandonedWaitMs += waitedMs;
     const message =
       "a client has left with a write or a pop in flight, so a resend may run twice, or a popped element may be lost; if it has timed out, raise its timeout";
     // Clients that never wait for a reply must not hide those that time out.
     const key = waitedMs === 0 ? "left" : "timed out";
-    log.log(env.monotonicMs(), "warn", key, message, { client: this.address, command, waitedMs });
+    log.log(env.monotonicMs(), "warn", key, message, {
+      client: this.address,
+      command,
+      waitedMs,
+      total: counts.abandoned,
+    });
   }
 
   close(): void {

@@ -100,7 +100,7 @@ export const PROXY: readonly MetricDefinition<ProxyScrape>[] = [
   count(
     "closed_clients",
     "closedClients",
-    "Clients that were disconnected because a node closed them, or because they may have missed a message.",
+    "Clients that were disconnected because a node closed them or they may have missed a message, and those that left during a pause and had their commands dropped.",
   ),
   count("evicted_clients", "evictedClients", "Clients that were disconnected at the limit on buffered bytes."),
 ];

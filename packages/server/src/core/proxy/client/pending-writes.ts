@@ -6,6 +6,10 @@ import type { Shared, Task, Waiter } from "./context.ts";
 import type { Input } from "./input.ts";
 import type { Upstream } from "./upstream.ts";
 
+/** A close that was sent before a write has arrived this long after it, even if TCP had to send it three times. */
+const LATE_CLOSE_MS = 1_000;
+const CONGESTED_MS = 1_000;
+
 const WAITED_TOO_LONG = errorFrame(
   noEffectError(
     "CLUSTERDOWN",
@@ -25,6 +29,9 @@ export class PendingWrites {
   /** A failed wait does not reset this, so that a pipeline does not wait the longest time again for each round. */
   #heldSinceMs: number | undefined;
 
+  /** The current job has waited for a claim. */
+  #wasHeld = false;
+
   constructor(shared: Shared, client: Waiter, input: Input) {
     this.#shared = shared;
     this.#client = client;
@@ -36,6 +43,16 @@ export class PendingWrites {
     return this.#shared.order.hasClaimsBefore(this.#inputStamp);
   }
 
+  /**
+   * The job has been held for long, while other clients time out. That counts as a pause, because the writes of clients
+   * that have left run one at a time, and their resends could arrive faster.
+   */
+  get isCongested(): boolean {
+    if (this.#heldSinceMs === undefined) return false;
+    const sinceMs = this.#shared.env.monotonicMs() - CONGESTED_MS;
+    return this.#heldSinceMs <= sinceMs && this.#shared.order.lastTimeoutMs > sinceMs;
+  }
+
   /** Waits for the earlier claims on the keys of the current job. Returns false after the longest pause. */
   *awaitTurn({ pause, login }: Upstream): Task<boolean> {
     const { order, cancellations, env, limits } = this.#shared;
@@ -43,8 +60,10 @@ export class PendingWrites {
     const footprint = footprintOf(this.#input.taken);
     if (footprint === undefined) return true;
     this.#renewIfOutdated();
-    for (let claim = order.conflictOf(footprint, stamp); claim !== undefined || cancellations.isFull; ) {
+    const weakUntilMs = env.monotonicMs() + LATE_CLOSE_MS;
+    for (let claim = order.conflictOf(footprint, stamp, false); claim !== undefined || cancellations.isFull; ) {
       coverageProbe("proxy: write waits for an earlier one");
+      this.#wasHeld = true;
       this.#heldSinceMs ??= env.monotonicMs();
       if (env.monotonicMs() - this.#heldSinceMs >= limits.pauseMsMax) {
         pause.lastError = WAITED_TOO_LONG;
@@ -58,7 +77,9 @@ export class PendingWrites {
       } finally {
         claim?.waiters.delete(this.#client);
       }
-      if (claim?.isReleased !== false) claim = order.conflictOf(footprint, stamp);
+      const skipsWeak = env.monotonicMs() >= weakUntilMs;
+      if (claim?.isReleased !== false || (skipsWeak && claim.isWeak))
+        claim = order.conflictOf(footprint, stamp, skipsWeak);
     }
     this.#heldSinceMs = undefined;
     return true;
@@ -71,6 +92,7 @@ export class PendingWrites {
 
   onJobEnd(): void {
     const [claim] = this.#claims;
+    this.#wasHeld = false;
     // The claim of a client that has failed to log in must end.
     if (claim !== undefined && this.#input.parser.unauthenticated) this.#replaceClaims(claim.isAbandoned);
     else this.#renewIfOutdated();
@@ -82,12 +104,16 @@ export class PendingWrites {
   }
 
   /** The client may close its connection before the proxy can know. Writes that arrive from now on wait. */
-  claimAsOverdue(): void {
+  claimAsOverdue(isSocketPaused: boolean): void {
     const { order } = this.#shared;
     const last = this.#claims.at(-1);
+    const isWeak = this.#wasHeld && !isSocketPaused;
+    if (last?.isWeak !== isWeak) for (const claim of this.#claims) claim.isWeak = isWeak;
     if (last !== undefined && (last.stamp >= this.#inputStamp || !order.isIndexed(last))) return;
     const footprint = () => (last === undefined ? this.#input.footprint() : this.#input.addedFootprint());
-    this.#claims.push(order.claim(order.nextStamp(), false, footprint));
+    const claim = order.claim(order.nextStamp(), false, footprint);
+    claim.isWeak = isWeak;
+    this.#claims.push(claim);
   }
 
   /** The client has closed its connection, at some time since its last input. */

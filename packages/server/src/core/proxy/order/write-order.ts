@@ -17,6 +17,8 @@ export interface Claim {
   readonly stamp: number;
   /** The client is known to have gone. Only then does a script conflict with keys that it has not declared. */
   readonly isAbandoned: boolean;
+  /** Its client has had to wait itself, and may still be there. Such claims form convoys, so they count only briefly. */
+  isWeak: boolean;
   /** These are resumed when the claim is released. */
   readonly waiters: Set<Resumable>;
   isReleased: boolean;
@@ -37,11 +39,17 @@ function countBefore(claims: Claims, stamp: number): number {
   return low;
 }
 
-const lastBefore = (claims: Claims | undefined, stamp: number): Claim | undefined =>
-  claims?.[countBefore(claims, stamp) - 1];
+function lastBefore(claims: Claims | undefined, stamp: number, skipsWeak: boolean): Claim | undefined {
+  if (claims === undefined) return undefined;
+  let at = countBefore(claims, stamp) - 1;
+  while (skipsWeak && claims[at]?.isWeak === true) at -= 1;
+  return claims[at];
+}
 
 /** The claims of one proxy, indexed by key. */
 export class WriteOrder {
+  /** When a client has last timed out with a write. */
+  lastTimeoutMs: number = Number.NEGATIVE_INFINITY;
   /** Most claims end before another client writes, so their keys are computed only then. */
   readonly #unindexed: Map<Claim, () => Footprint | undefined> = new Map();
   readonly #byHash: Map<number, Claims> = new Map();
@@ -69,7 +77,14 @@ export class WriteOrder {
 
   /** The caller must release the claim. `footprint` is called at most once, and only before that. */
   claim(stamp: number, isAbandoned: boolean, footprint: () => Footprint | undefined): Claim {
-    const claim: Claim = { stamp, isAbandoned, waiters: new Set(), isReleased: false, footprint: undefined };
+    const claim: Claim = {
+      stamp,
+      isAbandoned,
+      isWeak: false,
+      waiters: new Set(),
+      isReleased: false,
+      footprint: undefined,
+    };
     this.#unindexed.set(claim, footprint);
     this.#unindexedStampMin = Math.min(this.#unindexedStampMin, stamp);
     return claim;
@@ -112,14 +127,21 @@ export class WriteOrder {
   }
 
   /** Returns a claim for which a write must wait. It prefers a recent one, which is usually the last to end. */
-  conflictOf({ hashes, hasAllKeys, hasUndeclaredKeys }: Footprint, stamp: number): Claim | undefined {
+  conflictOf(
+    { hashes, hasAllKeys, hasUndeclaredKeys }: Footprint,
+    stamp: number,
+    skipsWeak: boolean,
+  ): Claim | undefined {
     if (!this.hasClaimsBefore(stamp)) return undefined;
-    if (hasAllKeys) return lastBefore(this.#all, stamp);
+    if (hasAllKeys) return lastBefore(this.#all, stamp, skipsWeak);
     for (const hash of hashes) {
-      const claim = lastBefore(this.#byHash.get(hash), stamp);
+      const claim = lastBefore(this.#byHash.get(hash), stamp, skipsWeak);
       if (claim !== undefined) return claim;
     }
-    return lastBefore(this.#onAllKeys, stamp) ?? (hasUndeclaredKeys ? lastBefore(this.#abandoned, stamp) : undefined);
+    return (
+      lastBefore(this.#onAllKeys, stamp, skipsWeak) ??
+      (hasUndeclaredKeys ? lastBefore(this.#abandoned, stamp, skipsWeak) : undefined)
+    );
   }
 
   onWriteDone(tookMs: number): void {
