@@ -126,6 +126,18 @@ test.each([false, true])("slow writes on a hot key form no convoy (clients time 
   expect(run.timeOf(() => run.connect().ask("INCR hot"))).toBeLessThan(2_000);
 });
 
+test("clients that time out before their handshake leave its queue", () => {
+  const { run, site } = start();
+  site.onWrite = (wire, text) => {
+    if (text.includes("SHERD.VIA")) wire.delayed = [];
+  };
+  const crowd = Array.from({ length: 100 }, () => run.connect());
+  for (const client of crowd) client.send("HELLO 3");
+  run.runFor(250);
+  for (const client of crowd) client.events!.onEnd();
+  expect(run.proxy.status.clients).toBe(2);
+});
+
 test("a client that does not read, or has not logged in, holds up nobody", () => {
   const { run, client, next, admin } = start();
   client.ask(["SET", "big", "x".repeat(1_200_000)]);

@@ -224,6 +224,8 @@ export class Client implements ProxyClient, Caller {
     const { counts, log, env } = this.shared;
     const waitedMs = Math.round(this.waitedMs);
     this.#hasTimedOut = waitedMs >= TIMEOUT_MS_MIN || this.input.taken[0]?.kind === "blocking";
+    // Its handshake would only delay those of the clients that are still there, until they time out too.
+    this.#isAbandoned = this.#hasTimedOut && this.upstream.state === undefined && this.input.footprint() === undefined;
     const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
     // A write that has only waited for its turn counts too, because it may now be dropped.
     if (command === undefined || !(this.mustFinish || waitedMs >= TIMEOUT_MS_MIN)) return;
