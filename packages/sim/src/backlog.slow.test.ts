@@ -150,15 +150,23 @@ test("forwarded writes that wait for the budget keep their order, and stay on th
 
 test("distant nodes keep their rate", () => {
   withoutLookAhead();
-  const completed = (): number => {
+  const completed = (hasBudgets: boolean): number => {
     const shard = new ColdShard({ network: reliableNetwork(40, 41) });
+    // The reads per write depend on how the shard was filled, so both runs must be equal up to here.
+    if (!hasBudgets) {
+      install(
+        patched(WriteBudget, ({ limit }) => ({
+          limit() {
+            limit.call(this, Number.POSITIVE_INFINITY);
+          },
+        })),
+      );
+    }
     const replies = shard.pipeline(shard.others(shard.leader())[0]!, 500, coldWrite);
     shard.runFor(6_000);
     return replies.length;
   };
-  const withBudgets = completed();
-  withoutBudgets();
-  expect(withBudgets).toBeGreaterThan(0.85 * completed());
+  expect(completed(true)).toBeGreaterThan(0.85 * completed(false));
 });
 
 test("a follower with a slower disk slows no client, and limits them to its own rate once it leads", () => {
