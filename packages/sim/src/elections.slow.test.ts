@@ -113,7 +113,7 @@ test("one follower that cannot reach an idle leader does not depose it", () => {
   }
 });
 
-test("an idle follower that has heard from the leader's node later than the candidate does not begin to wait anew", () => {
+test("an idle follower that has heard from the leader's node later than the candidate does not restart its wait", () => {
   const scenario = new ElectionScenario(1n);
   const [leader, [candidate, voter]] = [scenario.prepare("idle"), followersOf(scenario)];
   leader.process?.pause();
