@@ -127,7 +127,7 @@ test("SIGTERM under load loses and doubles nothing, and a blocked client does no
 });
 
 test("clients beyond --max-clients or the limit on open files are refused and counted", async () => {
-  const limits = [{ args: ["--max-clients", "6"] }, { runner: ["sh", "-c", 'ulimit -n 140; exec "$@"', "sh"] }];
+  const limits = [{ args: ["--max-clients", "6"] }, { runner: ["sh", "-c", 'ulimit -n 204; exec "$@"', "sh"] }];
   for (const limit of limits) {
     const proxy = await startTestProxy(cluster(), { ...limit, http: true });
     const clients = await Promise.all(Array.from({ length: 6 }, () => open(proxy)));
@@ -135,7 +135,7 @@ test("clients beyond --max-clients or the limit on open files are refused and co
     expect(await askRaw(proxy, "GET key")).toBe("-ERR max number of clients reached");
     const names = ["clients", "clients_max", "connections_rejected_total"];
     expect(await Promise.all(names.map((name) => metric(proxy, name)))).toEqual([6, 6, 1]);
-    expect(proxy.output.includes("the limit of 140 open files allows 6 clients")).toBe("runner" in limit);
+    expect(proxy.output.includes("the limit of 204 open files allows 6 clients")).toBe("runner" in limit);
     clients[0]?.close();
     await expect.poll(() => askRaw(proxy, "GET key"), WAIT).toBe("$-1");
   }

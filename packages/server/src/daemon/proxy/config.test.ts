@@ -107,9 +107,9 @@ test.each([
 test("the limit on open files lowers the number of clients, with a warning", () => {
   const warnings: string[] = [];
   const limitsAt = (openFiles: number) => clientLimits(1_000, openFiles, (text) => warnings.push(text));
-  expect(limitsAt(2_128).clientsMax).toBe(1_000);
+  expect(limitsAt(2_192).clientsMax).toBe(1_000);
   expect(warnings).toEqual([]);
-  expect(limitsAt(1_024)).toEqual({ clientsMax: 448, socketsMax: 448 });
-  expect(warnings).toEqual([expect.stringContaining("allows 448 clients instead of 1000; raise it to 2128")]);
+  expect(limitsAt(1_024)).toEqual({ clientsMax: 416, socketsMax: 416 });
+  expect(warnings).toEqual([expect.stringContaining("allows 416 clients instead of 1000; raise it to 2192")]);
   expect(() => limitsAt(128)).toThrow("leaves no room for clients");
 });

@@ -27,7 +27,7 @@ export const LISTEN_ADDRESSES_MAX = 16;
 export const HTTP_CONNECTIONS_MAX = 32;
 /** The connections that are accepted only to get an error. */
 export const REFUSALS_MAX = 16;
-/** The descriptors for everything but clients: the three limits above, probes of nodes, files and the runtime. */
-export const RESERVED_DESCRIPTORS = 128;
+/** The descriptors for everything but clients: the three limits above, hedges, probes of nodes, files and the runtime. */
+export const RESERVED_DESCRIPTORS = 192;
 /** The proxy's garbage is short-lived, so a small young generation is enough. V8 would let it grow to 32 MiB or more. */
 export const YOUNG_GENERATION_MIB = 4;

@@ -6,6 +6,7 @@ import { listen, type SocketServer, socketServer } from "../listen.ts";
 import { type ClientHost, RespSockets } from "../resp/server.ts";
 import type { SocketLimit } from "../socket-limit.ts";
 import { listenOnPath } from "../unix-socket.ts";
+import { ProxyClientSocket } from "./client-socket.ts";
 import { type InheritedSocket, listenOnInherited } from "./inherited-sockets.ts";
 import { InputOrder } from "./input-order.ts";
 
@@ -41,7 +42,7 @@ export class ClientPorts {
       const client = proxy.accept(socket);
       return client && order.wrap(client);
     };
-    this.#host = { open, rejected: 0, settings };
+    this.#host = { open, rejected: 0, settings, socketClass: ProxyClientSocket };
     this.#sockets = new RespSockets(this.#host, false, options.socketLimit);
   }
 

@@ -66,6 +66,8 @@ export interface ClientHost<Client> {
   /** The port adds the clients that it refuses for lack of file descriptors. */
   rejected: number;
   readonly settings: { readonly tcpKeepaliveSeconds: number };
+  /** The class that adapts the sockets, if it is not the default one. */
+  readonly socketClass?: typeof TcpClientSocket;
 }
 
 /** Gives each accepted socket of one port a `Connection`, and passes the socket's events to that connection. */
@@ -100,7 +102,7 @@ export class RespSockets<Client extends SocketEvents = Connection> {
       socket.end(TOO_MANY_CLIENTS, () => socket.destroy());
       return undefined;
     }
-    const client = new TcpClientSocket(socket, this.#work);
+    const client = new (this.#connections.socketClass ?? TcpClientSocket)(socket, this.#work);
     const connection = this.#connections.open(client, this.#redirect);
     if (connection === undefined) {
       socket.end(TOO_MANY_CLIENTS);
