@@ -19,11 +19,14 @@ test("a node that has missed 400 MiB catches up without a copy, and the WAL then
     if (at === 30) await cluster.kill("node-3");
     await set(`key:${at}`);
     // The data must be larger than the WAL, which also has headers and the unused ends of its files.
-    if (at < 30) await ask(node, `COPY key:${at} copy:${at}`);
+    if (at < 60) await expect.poll(() => ask(node, `COPY key:${at} copy:${at} REPLACE`), WAIT).toBe(1);
   }
   expect(files()).toBeGreaterThan(6);
   cluster.spawn("node-3");
-  await expect.poll(() => set("key:0").then(files), { ...WAIT, interval: 200 }).toBeLessThanOrEqual(6);
+  // Until the node advances, the WAL may be only as large as the data. New keys keep it so, however slow the start is.
+  let added = 0;
+  const add = () => set(`added:${added++}`);
+  await expect.poll(() => add().then(files), { ...WAIT, interval: 200 }).toBeLessThanOrEqual(6);
   await waitUntilHealthy(cluster);
   expect(cluster.log("node-3")).not.toMatch(/"shard":1,.*snapshot installed/);
 });
