@@ -24,7 +24,7 @@ const TIMED = "**/*.timed.test.ts";
 /** `npm run slow` and CI run these files. */
 const SLOW = "**/*.slow.test.ts";
 const TIMED_SLOW = "**/*.timed.slow.test.ts";
-/** These tests take minutes or download packages. `npm run long` runs them. */
+/** These tests take too long for CI, or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
 /**
  * These timeouts only catch stuck tests. They are generous because one sync can take half a second on a shared host.
@@ -101,8 +101,8 @@ export default defineConfig({
       onProcesses("slow-timed", 2, { include: [`test/${TIMED_SLOW}`], maxWorkers: 1 }),
       onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [TIMED, SLOW, LONG], env: COMPILE_CACHE }),
       onProcesses("e2e-timed", 2, { include: [`test/e2e/${TIMED}`], maxWorkers: 1 }),
-      onProcesses("long", 3, { include: [LONG], exclude: [TIMED] }),
-      onProcesses("long-timed", 4, { include: [`test/long/${TIMED}`], maxWorkers: 1 }),
+      onProcesses("long", 1, { include: [LONG], exclude: [TIMED] }),
+      onProcesses("long-timed", 2, { include: [`test/long/${TIMED}`], maxWorkers: 1 }),
     ],
   },
 });
