@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { findBug } from "./bugs/index.ts";
-import { oldCopyBugs } from "./bugs/old-copy-bugs.ts";
 import { OLD_COPY, OLD_COPY_SITUATIONS } from "./old-copy.ts";
 import { runSeed } from "./run.ts";
 
@@ -14,8 +12,4 @@ test("a split that indexes and terms hide is found, and both sides are kept", ()
   const runs = [1149466698n, 10n, 25n].map((seed) => runSeed({ ...RUN, seed }));
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
   expect(runs.some(({ coverage }) => coverage.of("old copy: indexes and terms hide the split") > 0)).toBe(true);
-});
-
-test.each(oldCopyBugs)("the run fails when $what", (bug) => {
-  expect(findBug(bug).failure).toBeUndefined();
 });

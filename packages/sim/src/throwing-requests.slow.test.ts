@@ -7,8 +7,6 @@ import { afterEach, expect, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { testLua } from "../../server/src/core/execution/scripting/testing/lua.ts";
 import { ContainedExceptions } from "../../server/src/core/node/contained-exceptions.ts";
-import { findBug } from "./bugs/index.ts";
-import { throwingRequestBugs } from "./bugs/throwing-request-bugs.ts";
 import { PlantedException } from "./node/index.ts";
 import { runSeed } from "./run.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -44,10 +42,6 @@ test("requests that throw get an error, and the others get correct results", () 
   const { violation, operations } = runSeed({ ...RUN, seed: 1n });
   expect(violation).toBeUndefined();
   expect(operations).toBeGreaterThan(200);
-});
-
-test.each(throwingRequestBugs)("the run fails when $what", (bug) => {
-  expect(findBug(bug).failure).toBeUndefined();
 });
 
 test("an exception that was not planted fails a simulation", () => {

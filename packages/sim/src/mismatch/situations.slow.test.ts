@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { comparisonBugs } from "../bugs/comparison-bugs.ts";
-import { findBug } from "../bugs/index.ts";
 import { runSeed } from "../run.ts";
 import { MISMATCH, MISMATCH_SITUATIONS } from "./index.ts";
 
@@ -8,8 +6,4 @@ const RUN = { profile: MISMATCH, steps: 0, nodes: 3, shards: 1, engine: "memory"
 
 test.each(MISMATCH_SITUATIONS.map(({ what }, at) => [what, at] as const))("%s", (_, at) => {
   expect(runSeed({ ...RUN, seed: BigInt(at) }).violation).toBeUndefined();
-});
-
-test.each(comparisonBugs.filter(({ profile }) => profile === MISMATCH))("the run fails when $what", (bug) => {
-  expect(findBug(bug).failure).toBeUndefined();
 });

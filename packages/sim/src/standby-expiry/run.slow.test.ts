@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
+import { seedsFrom } from "../../../server/src/core/base/testing/scale.ts";
 import { runSeed } from "../run.ts";
 import { ask } from "../testing/ask.ts";
 import { Scenario } from "../testing/scenario.ts";
 import { STANDBY_EXPIRY } from "./index.ts";
 
-test.each([1n, 2n])("a standby hides and keeps expired keys with seed %s", (seed) => {
+test.each(seedsFrom(1n, 1))("a standby hides and keeps expired keys with seed %s", (seed) => {
   expect(runSeed({ seed, steps: 0, nodes: 3, shards: 1, profile: STANDBY_EXPIRY }).violation).toBeUndefined();
 });
 

@@ -1,0 +1,199 @@
+/** One client's backlog of writes does not delay the others. */
+import { encodeCommand } from "@sherd/client/protocol";
+import { REQUEST_MS_MAX } from "sherd/core/base";
+import { ADMISSION_LIMITS, WriteBudget } from "sherd/core/execution/admission";
+import { ShardStateMachine } from "sherd/core/execution/state-machine";
+import { expect, onTestFinished, test } from "vitest";
+import { shown } from "../../packages/server/src/core/execution/commands/testing/rows.ts";
+import { patched } from "../../packages/sim/src/bugs/cross-shard-bugs.ts";
+import type { ClusterOptions } from "../../packages/sim/src/cluster.ts";
+import { reliableNetwork } from "../../packages/sim/src/network/index.ts";
+import type { Sabotage, SimHost } from "../../packages/sim/src/node/index.ts";
+import { NO_CHECKS } from "../../packages/sim/src/node/watcher.ts";
+import { ask } from "../../packages/sim/src/testing/ask.ts";
+import { Scenario } from "../../packages/sim/src/testing/scenario.ts";
+import { ClientConnection } from "../../packages/sim/src/workload/connection.ts";
+
+type Command = [string, ...string[]];
+
+const KIB = 1024;
+const FIELDS = 4_000;
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+
+function install({ patch }: Sabotage): void {
+  onTestFinished(patch!());
+}
+
+/** Without blocking reads, which take no virtual time, each wait for the engine takes 2 ms. */
+const slowDisk = (): void =>
+  install(
+    patched(ShardStateMachine, ({ apply }) => ({
+      apply(entry, replies, shouldYield, gate) {
+        return apply.call(this, entry, replies, shouldYield, gate, false);
+      },
+    })),
+  );
+const withoutLookAhead = (): void => install(patched(ShardStateMachine, () => ({ lookAhead: () => [] })));
+const withoutBudgets = (): void => install(patched(WriteBudget, () => ({ limit() {} })));
+
+/** A shard with a hash that is many times as large as the cache. */
+class ColdShard extends Scenario {
+  readonly errors: string[] = [];
+
+  constructor(options: Partial<ClusterOptions> = {}, shards = 1) {
+    slowDisk();
+    const limits = { store: { cacheBytesMax: 0, blockWords: 4 * KIB }, admission: ADMISSION_LIMITS };
+    super(1n, {
+      log: { segmentBytes: 4_096 * KIB },
+      sizes: limits,
+      shards,
+      watch: () => ({ ...NO_CHECKS }),
+      engineMs: [2, 2],
+      ...options,
+    });
+    for (let from = 0; from < FIELDS; from += 200)
+      ask(this, 0, ["hset", "{b}", ...upTo(200).flatMap((at) => [`${from + at}`.padEnd(400, "x"), "0"])]);
+    this.flush();
+  }
+
+  flush(): void {
+    for (const { process, node } of this.cluster.hosts) process?.run(() => node?.components.host.store.flush(() => {}));
+    this.runFor(300);
+  }
+
+  /** Keeps `depth` commands in flight on one connection, and returns the list to which their replies are added. */
+  pipeline(host: SimHost, depth: number, next: (at: number) => Command, pauseMs = 0) {
+    const { world } = this;
+    const replies: { readonly text: string; readonly tookMs: number }[] = [];
+    const sentMs: number[] = [];
+    const send = (): void => connection.send(encodeCommand(next(sentMs.push(world.nowMs) - 1)));
+    const connection = ClientConnection.open(world, world.random.stream("clients"), host, false, {
+      onReply: (reply) => {
+        if (reply.type === "error") this.errors.push(reply.kind);
+        replies.push({ text: shown(reply), tookMs: world.nowMs - sentMs[replies.length]! });
+        world.after(pauseMs, send);
+      },
+      onBroken: () => void this.errors.push("closed"),
+    })!;
+    for (let left = depth; left > 0; left -= 1) send();
+    return replies;
+  }
+}
+
+/** Reads a random leaf and writes nothing, so the hash stays cold. */
+const coldWrite = (at: number): Command => ["hsetnx", "{b}", `${(at * 1_931) % FIELDS}`.padEnd(400, "x"), "1"];
+const longestOf = (replies: readonly { readonly tookMs: number }[]): number =>
+  Math.max(...replies.map(({ tookMs }) => tookMs));
+
+/** Returns the longest wait of a quiet client beside a backlog, once the shard has measured its rate. */
+function quietWaitMs(shard: ColdShard, start: (shard: ColdShard) => void, command: Command): number {
+  shard.pipeline(shard.leader(), 1, coldWrite, 100);
+  shard.runFor(1_000);
+  start(shard);
+  const quiet = shard.pipeline(shard.leader(), 1, () => command, 20);
+  shard.runFor(3_000);
+  const count = quiet.length;
+  shard.waitUntil("the reply to the command in flight", () => quiet.length > count, { msMax: 20_000 });
+  return longestOf(quiet);
+}
+
+const pipelinesOnAllNodes = (shard: ColdShard): void => {
+  for (const host of shard.cluster.hosts) shard.pipeline(host, 300, coldWrite);
+};
+const crowdOnFollower = (shard: ColdShard): void => {
+  for (const client of upTo(600))
+    shard.pipeline(shard.others(shard.leader())[0]!, 1, (at) => coldWrite(601 * at + 7 * client));
+};
+
+test.each([
+  ["pipelines on all nodes", pipelinesOnAllNodes],
+  ["a crowd on a follower", crowdOnFollower],
+])("another client's writes do not wait for the backlog of %s", (_, start) => {
+  withoutLookAhead();
+  const shard = new ColdShard();
+  expect(quietWaitMs(shard, start, ["incr", "quiet"])).toBeLessThan(300);
+  expect(shard.errors).toEqual([]);
+  withoutBudgets();
+  expect(quietWaitMs(new ColdShard(), start, ["incr", "quiet"])).toBeGreaterThan(600);
+});
+
+test("a pipeline on a slow disk is many times as fast with a look-ahead", () => {
+  const completed = (): number => {
+    const shard = new ColdShard();
+    const replies = shard.pipeline(shard.leader(), 200, coldWrite);
+    shard.runFor(500);
+    return replies.length;
+  };
+  const withLookAhead = completed();
+  withoutLookAhead();
+  expect(withLookAhead).toBeGreaterThan(5 * completed());
+});
+
+test("forwarded writes that wait for the budget keep their order, and stay on their shard", () => {
+  withoutLookAhead();
+  const shard = new ColdShard({}, 3);
+  expect(ask(shard, 0, "config set ordered-pipelines yes")).toContain("OK");
+  const host = shard.others(shard.leader())[0]!;
+  shard.pipeline(host, 1, coldWrite, 100);
+  shard.runFor(1_000);
+  const replies = shard.pipeline(host, 500, (at) => (at % 2 === 0 ? ["incr", "{b}counter"] : coldWrite(at)));
+  shard.runFor(7_000);
+  const counts = replies.filter((_, at) => at % 2 === 0).map(({ text }) => Number(text));
+  expect(counts.length).toBeGreaterThan(500);
+  expect([counts, shard.errors]).toEqual([counts.map((_, at) => at + 1), []]);
+  expect(host.node!.pathCounts.joinedByDefault).toBe(0);
+  expect(shard.cluster.hosts.map(({ node }) => node!.replicaOf(node!.map.coordinator!)!.applied < 20)).toEqual([
+    true,
+    true,
+    true,
+  ]);
+});
+
+test("distant nodes keep their rate", () => {
+  withoutLookAhead();
+  const completed = (hasBudgets: boolean): number => {
+    const shard = new ColdShard({ network: reliableNetwork(40, 41) });
+    // The reads per write depend on how the shard was filled, so both runs must be equal up to here.
+    if (!hasBudgets) {
+      install(
+        patched(WriteBudget, ({ limit }) => ({
+          limit() {
+            limit.call(this, Number.POSITIVE_INFINITY);
+          },
+        })),
+      );
+    }
+    const replies = shard.pipeline(shard.others(shard.leader())[0]!, 500, coldWrite);
+    shard.runFor(6_000);
+    return replies.length;
+  };
+  expect(completed(true)).toBeGreaterThan(0.85 * completed(false));
+});
+
+test("a follower with a slower disk slows no client, and limits them to its own rate once it leads", () => {
+  const shard = new ColdShard();
+  const [leader, follower] = [shard.leader(), shard.others(shard.leader())[0]!];
+  const replies = shard.pipeline(leader, 300, coldWrite, 50);
+  shard.runFor(1_000);
+  const before = replies.length;
+  follower.disk.slowFactor = 4;
+  shard.runFor(1_000);
+  expect(replies.length - before).toBeGreaterThan(0.85 * before);
+  shard.transferLeader(follower);
+  shard.runFor(2_000);
+  const quiet = shard.pipeline(leader, 1, () => ["get", "quiet"], 20);
+  shard.runFor(1_000);
+  expect(longestOf(quiet)).toBeLessThan(300);
+  expect(shard.errors).toEqual([]);
+});
+
+test("the writes that wait for the budget of a stuck leader fail instead of waiting for ever", () => {
+  withoutLookAhead();
+  const shard = new ColdShard();
+  shard.pipeline(shard.leader(), 1, coldWrite, 100);
+  shard.runFor(1_000);
+  const replies = shard.pipeline(shard.leader(), 500, coldWrite, 60_000);
+  for (const { process } of shard.cluster.hosts) process!.delaysEngine = (request) => request === "read";
+  shard.runFor(REQUEST_MS_MAX + 4_000);
+  expect(replies.length).toBe(500);
+});
