@@ -9,6 +9,7 @@ import {
   NEEDS_COORDINATOR,
 } from "../../execution/commands/index.ts";
 import { SHARD_RUNS_MIN } from "../dispatch/script-routes.ts";
+import { FakeClient } from "./testing/fake-client.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { infoOf, type World, world } from "./testing/world.ts";
 
@@ -148,6 +149,16 @@ test("with ordered-pipelines, a deep pipeline goes to the coordinator, and short
   expect(run(30)).toEqual(["30 set coordinated"]);
   for (let left = 3; left > 0; left -= 1) run(2);
   expect(run(2)).toEqual(["1 set", "1 set"]);
+});
+
+test("with ordered-pipelines, a new connection that keeps waiting in one shard does not use the coordinator", () => {
+  const { node, connections } = cluster();
+  const client = new FakeClient(connections, false);
+  client.ask("SHERD.OPTION", "ordered-pipelines", "yes");
+  const commands = Array.from({ length: 20 }, (_, at) => (at % 2 === 0 ? ["SET", "a", "1"] : ["HGETALL", "a"]));
+  const taken: string[] = [];
+  for (client.pipeline(...commands); node.waiting.length > 0; step(node)) taken.push(...paths(node));
+  expect(taken).toEqual(commands.map(([name]) => name?.toLowerCase()));
 });
 
 test("MGETs over several shards are in flight together, and take effect in order even if one is retried", () => {

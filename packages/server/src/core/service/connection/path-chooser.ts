@@ -52,8 +52,8 @@ export class PathChooser {
   /** The numbers of requests since the last write and since the last change of shards, up to RECENT_REQUESTS. */
   #sinceWrite: number = RECENT_REQUESTS;
   #sinceChange: number = RECENT_REQUESTS;
-  /** Where the previous request would have gone by itself. */
-  #lastGroup: GroupId = TO_COORDINATOR;
+  /** Where the previous request would have gone by itself. The first request changes no shards. */
+  #lastGroup: GroupId | undefined;
   #changeShare = 0;
   /** The next request would have joined others, but the coordinator is saturated. */
   #sparesCoordinator = false;
@@ -151,7 +151,7 @@ export class PathChooser {
 
   /** Whether the request would wait for other shards. Among reads alone, that is faster than a batch unless ordered. */
   #isChange(group: GroupId, isOrdered: boolean): boolean {
-    if (isOrdered && group !== this.#lastGroup) return true;
+    if (isOrdered && group !== (this.#lastGroup ?? group)) return true;
     return spansShards(group) && this.#sinceWrite < RECENT_REQUESTS;
   }
 
