@@ -92,7 +92,7 @@ export type {
 } from "./status/model.ts";
 export { describeGroups, listed } from "./status/names.ts";
 export { type LevelsStatus, type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
-export { type CoordinationReason, newPathCounts, type StallReason } from "./status/path-counts.ts";
+export { type CoordinationReason, newPathCounts, type OrderCounts, type StallReason } from "./status/path-counts.ts";
 export { ServingMonitor } from "./status/serving-monitor.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";

@@ -46,7 +46,7 @@ export const CROSS_SHARD: readonly MetricDefinition[] = [
   ),
   byReason(
     "sherd_coordinator_sent_requests_total",
-    "Requests that this node has sent to the coordinator, by reason: keys (in several shards), script (that needs several shards, or recently did), joined (behind a cross-shard request of its connection), pipeline (deep, and changing shards), escalated (by a shard), or other (such as gRPC, blocking commands and repeated reads).",
+    "Requests that this node has sent to the coordinator, by reason: keys (in several shards), script (that needs several shards, or recently did), joined (behind a cross-shard request of its connection), pipeline (deep and changing shards, or a proxy's round of commands for different shards), escalated (by a shard), or other (such as gRPC, blocking commands and repeated reads).",
     "coordinated",
   ),
   byReason(

@@ -94,6 +94,7 @@ export class PathChooser {
     this.#followsSearch = isSearch(request);
     if (this.#followsSearch) return;
     if (request.hasJoined && !isOrdered && request.slots === undefined) this.#node.pathCounts.joinedByDefault += 1;
+    if (isOrdered && request.group === TO_COORDINATOR) this.#countOrdered(request);
     if (request.hasJoined) coverageProbe("connection: request joins others at the coordinator");
     if (request.isLogged && !request.isWrite) coverageProbe("connection: read logged");
     this.#sinceChange = this.#isChange(group, isOrdered) ? 0 : Math.min(this.#sinceChange + 1, RECENT_REQUESTS);
@@ -135,11 +136,17 @@ export class PathChooser {
     this.#waits = 0;
   }
 
+  #countOrdered({ hasJoined, spansShardsForOrder, owner, commandCount }: InFlightRequest): void {
+    if (!hasJoined && !spansShardsForOrder) return;
+    this.#node.pathCounts.order[owner.proxyToken === undefined ? "directCommands" : "proxiedCommands"] += commandCount;
+  }
+
   #countStall(request: InFlightRequest, isOrdered: boolean): void {
     const reason = this.#order.reasonToWait(request, isOrdered);
     if (reason === undefined) return;
     this.#hasStalled = true;
     this.#node.pathCounts.stalls[this.#sparesCoordinator && reason !== "read_write" ? "saturated" : reason] += 1;
+    if (reason === "ordered" && request.redirect) this.#node.pathCounts.order.clusterStalls += 1;
     // A cluster client's connection uses only the few shards that this node leads.
     const hasManyShards = !request.redirect && this.#node.map.shards.length >= MANY_SHARDS;
     if (reason === "read_write" && hasManyShards) this.#mix.onStalled();

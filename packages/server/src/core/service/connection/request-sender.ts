@@ -100,9 +100,13 @@ export class RequestSender {
   }
 
   /** `state` is the request's state before it was sent. */
-  #reasonToCoordinate({ hasJoined, scriptId }: InFlightRequest, state: RequestState): CoordinationReason {
+  #reasonToCoordinate(
+    { hasJoined, scriptId, spansShardsForOrder }: InFlightRequest,
+    state: RequestState,
+  ): CoordinationReason {
     if (state !== RequestState.held) return state === RequestState.escalated ? "escalated" : "other";
     if (hasJoined) return this.#order.hasCrossShardRequests ? "joined" : "pipeline";
+    if (spansShardsForOrder) return "pipeline";
     return scriptId === NOT_A_SCRIPT ? "keys" : "script";
   }
 

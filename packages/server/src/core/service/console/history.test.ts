@@ -59,7 +59,9 @@ test("the last ten minutes are counted, with the coordinator's requests and the 
     const counts = { coordinator: { ...idle.coordinator, requests: 2 * at }, atomicReads: { reads: at, conflicts: 0 } };
     for (const one of [slot(1), withMultiSlotFlag(slot(1))]) slotLoad.countRequest({ spec: GET, slot: one }, []);
     const stalls = { ...idle.pathCounts.stalls, saturated: at };
-    node.inspect = () => ({ ...idle, ...counts, pathCounts: { ...idle.pathCounts, stalls, joinedByDefault: 4 * at } });
+    Object.assign(idle.pathCounts.order, { proxiedCommands: at, directCommands: 2 * at, clusterStalls: 3 * at });
+    const pathCounts = { ...idle.pathCounts, stalls, joinedByDefault: 4 * at, splittableRounds: 5 * at };
+    node.inspect = () => ({ ...idle, ...counts, pathCounts });
     for (let calls = 0; calls < 5; calls += 1) statistics.record(GET, "ok", 3);
     sample(at * HISTORY_SAMPLE_MS);
   }
@@ -71,6 +73,10 @@ test("the last ten minutes are counted, with the coordinator's requests and the 
       multiSlot: 6,
       joined: 24,
       saturatedStalls: 6,
+      proxiedCommands: 6,
+      directCommands: 12,
+      clusterStalls: 18,
+      splittableRounds: 30,
     })),
   );
   sample(4 * 60_000);

@@ -1,6 +1,6 @@
 import { DurationHistogram, SLOT_COUNT } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
-import type { NodeApi } from "../../node/index.ts";
+import type { NodeApi, OrderCounts } from "../../node/index.ts";
 import type { CommandStatistics } from "../statistics/index.ts";
 
 export const HISTORY_SAMPLE_MS = 10_000;
@@ -30,7 +30,7 @@ export interface LoadSample {
 }
 
 /** The counts of one minute of the wall clock. The names of these fields are public. */
-export interface MinuteCounts {
+export interface MinuteCounts extends Readonly<Partial<OrderCounts>> {
   readonly endMs: number;
   /** The requests of this node's clients. */
   readonly requests: number;
@@ -42,6 +42,8 @@ export interface MinuteCounts {
   readonly joined?: number;
   /** The requests that have waited instead, because the coordinator was saturated. Older releases lack it. */
   readonly saturatedStalls?: number;
+  /** `PathCounts` explains this. Nodes before 0.9.0 lack it, and the fields of `OrderCounts`. */
+  readonly splittableRounds?: number;
 }
 
 export interface HistorySources {
@@ -52,12 +54,13 @@ export interface HistorySources {
   readonly slotLoad: { readonly multiSlotRequests: number; commandsByRange(slotsPerRange: number): number[] };
 }
 
-interface Totals {
+interface Totals extends Readonly<OrderCounts> {
   readonly nowMs: number;
   readonly requests: number;
   readonly crossShard: number;
   readonly joined: number;
   readonly saturatedStalls: number;
+  readonly splittableRounds: number;
   readonly multiSlot: number;
   readonly errors: number;
   readonly durations: DurationHistogram;
@@ -132,6 +135,10 @@ export class History {
         multiSlot: now.multiSlot - before.multiSlot,
         joined: now.joined - before.joined,
         saturatedStalls: now.saturatedStalls - before.saturatedStalls,
+        proxiedCommands: now.proxiedCommands - before.proxiedCommands,
+        directCommands: now.directCommands - before.directCommands,
+        clusterStalls: now.clusterStalls - before.clusterStalls,
+        splittableRounds: now.splittableRounds - before.splittableRounds,
       },
     ];
   }
@@ -155,6 +162,8 @@ export class History {
       crossShard: coordinator.requests + atomicReads.reads,
       joined: pathCounts.joinedByDefault,
       saturatedStalls: pathCounts.stalls.saturated,
+      ...pathCounts.order,
+      splittableRounds: pathCounts.splittableRounds,
       multiSlot: slotLoad.multiSlotRequests,
       errors,
       durations,

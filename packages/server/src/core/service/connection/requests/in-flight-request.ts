@@ -80,6 +80,8 @@ export interface RequestOwner extends CommandClient {
   readonly user: User | undefined;
   readonly loadGuard: LoadGuard;
   readonly isStandbyWriter: boolean;
+  /** Defined if the client is behind a proxy. */
+  readonly proxyToken?: string | undefined;
   /** The spelling of the command that was parsed last. */
   readonly spelling: Spelling;
   /** A request updates these two when it changes its state. `order` is the client's `ShardOrder`. */
@@ -175,6 +177,16 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.spelling = owner.spelling;
     this.owner = owner;
     this.#loadStamp = owner.loadGuard.stamp;
+  }
+
+  /** The number of commands that the client has sent for this request. */
+  get commandCount(): number {
+    return 1;
+  }
+
+  /** Whether this is a proxy's round that uses several shards, although each of its commands uses only one. */
+  get spansShardsForOrder(): boolean {
+    return false;
   }
 
   get state(): RequestState {

@@ -53,6 +53,7 @@ import { testScripts } from "../../../execution/scripting/testing/scripts.ts";
 import {
   type ChangeListener,
   type ChangeUsers,
+  type CoordinationReason,
   type KeyChanges,
   type LatencySource,
   type LeaderHint,
@@ -304,7 +305,8 @@ export class FakeNode implements NodeApi {
     return { ...rulesAt(LEVEL_NEWEST), logsReads: this.logsReads };
   }
 
-  coordinate(request: Request): void {
+  coordinate(request: Request, reason: CoordinationReason = "other"): void {
+    this.pathCounts.coordinated[reason] += 1;
     this.coordinated.add(request);
     this.execute(request);
   }

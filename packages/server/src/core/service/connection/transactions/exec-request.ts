@@ -32,6 +32,8 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   readonly #admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined;
   /** A proxy has made this transaction of its client's commands. The statistics and logs show those, and no EXEC. */
   isRound = false;
+  /** The commands use different shards, but none of them uses several. */
+  combinesShards = false;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
   /** The queued commands that the event log records. */
@@ -64,6 +66,15 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
 
   override get clientArgs(): readonly Uint8Array[] {
     return this.#onlyCommand?.args ?? super.clientArgs;
+  }
+
+  /** A client's own transaction also has MULTI and EXEC. */
+  override get commandCount(): number {
+    return this.#queue.length + (this.isRound ? 0 : 2);
+  }
+
+  override get spansShardsForOrder(): boolean {
+    return this.isRound && this.combinesShards;
   }
 
   get #onlyCommand(): QueuedCommand | undefined {

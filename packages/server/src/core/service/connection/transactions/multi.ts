@@ -83,6 +83,7 @@ export class Multi {
   crossSlotError: Reply | undefined;
   /** One of the queued commands needs the coordinator even on its own. */
   needsCoordinator = false;
+  #hasMultiSlotCommand = false;
   /** The result of `combinedScriptId` for the queued scripts. */
   scriptId: number = NOT_A_SCRIPT;
   #lastScriptId: number = NOT_A_SCRIPT;
@@ -114,6 +115,11 @@ export class Multi {
     this.localBudget = new LocalCommandBudget(nowMs);
   }
 
+  /** Whether the commands use different slots, but none of them uses several. */
+  get combinesSlots(): boolean {
+    return this.location !== undefined && hasMultiSlotFlag(this.location.slot) && !this.#hasMultiSlotCommand;
+  }
+
   /** Discards the queued commands, and makes EXEC fail. */
   abort(): void {
     this.end();
@@ -143,6 +149,7 @@ export class Multi {
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
     if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return transactionTooLarge(this.limits);
     this.costs.add(spec, args);
+    this.#hasMultiSlotCommand ||= hasMultiSlotFlag(location.slot);
     this.addLocation(location);
     return undefined;
   }

@@ -22,6 +22,7 @@ import {
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
+import { pipelineOrderOf } from "../../../replication/cluster/index.ts";
 import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import { TransactionEvents } from "../../event-log/index.ts";
 import { isReadOnlyFor } from "../../keyspace/index.ts";
@@ -99,6 +100,10 @@ export class Transactions implements TransactionState {
     this.#shared = shared;
     this.#localCommands = localCommands;
     this.#watches = new Watches(shared.input);
+  }
+
+  get #isOrdered(): boolean {
+    return (this.#client.orderedPipelines ?? pipelineOrderOf(this.#shared.node.map)) === true;
   }
 
   get #shardOf(): ShardOf | undefined {
@@ -443,6 +448,8 @@ export class Transactions implements TransactionState {
       admission,
     );
     request.isRound = isRound;
+    request.combinesShards = multi.crossSlotError !== undefined && !multi.needsCoordinator;
+    if (isRound && !isCoordinated && multi.combinesSlots && !this.#isOrdered) node.pathCounts.splittableRounds += 1;
     request.selects = multi.selects;
     if (multi.publishes) request.pubsub = node.pubsub;
     request.events = multi.events;
