@@ -27,7 +27,7 @@ const HARMLESS = `acl|cat acl|genpass acl|whoami asking auth client|caching clie
   ft._list ft.aggregate ft.create ft.cursor ft.drop ft.dropindex ft.info ft.search
   lolwut memory|doctor memory|malloc-stats memory|purge memory|stats multi ping psubscribe publish pubsub|numpat
   pubsub|numsub pubsub|shardnumsub punsubscribe quit readonly readwrite reset script|exists script|flush script|kill script|load
-  select sentinel sherd.await sherd.cancelslot sherd.closeslot sherd.forward sherd.once sherd.openslot sherd.option sherd.round sherd.via
+  select sentinel sherd.await sherd.cancelslot sherd.closeslot sherd.for sherd.forward sherd.once sherd.openslot sherd.option sherd.round sherd.via
   sherd.view spublish ssubscribe subscribe sunsubscribe time unsubscribe unwatch wait waitaof`.split(/\s+/);
 
 test("every command without keys is either known to be harmless or in the guide's deny list", () => {

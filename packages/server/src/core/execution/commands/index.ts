@@ -30,6 +30,10 @@ export { type AwaitedCommand, awaitReply, parseAwait } from "./awaited-command.t
 export { Packer, packer } from "./families/collections/packer.ts";
 export {
   type ConnectionState,
+  LANE_REFUSALS,
+  LANE_REPLY_BYTES_MAX,
+  type LaneState,
+  type LanesView,
   type NodeView,
   proxyCommands,
   type Topology,

@@ -50,8 +50,8 @@ export function commandKnownAt(
   to: number = bytes.length,
 ): CommandSpec | undefined {
   const spec = findCommand(bytes, from, to);
-  // No level has this command, so a script must get the same error for it as on a replica of 0.8.0.
-  if (spec === proxyCommands.cancelSlot) return undefined;
+  // No level has these commands, so a script must get the same error for them as on a replica of 0.8.0.
+  if (spec === proxyCommands.cancelSlot || spec === proxyCommands.for) return undefined;
   const rules = rulesAt(level);
   if (spec === undefined || rules === NEWEST_RULES) return spec;
   return NAMES_OF_LEVEL_2.has(spec.name) || rules[LATER_COMMANDS.get(spec.name) ?? "scriptsKnowLaterCommands"]

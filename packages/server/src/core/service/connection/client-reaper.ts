@@ -1,7 +1,7 @@
 import { PARTIAL_COMMAND_CHECK_MS, PARTIAL_COMMAND_GROWTH_BYTES_MIN } from "../../base/index.ts";
 import { Rates } from "./rates.ts";
 import { StalledClients } from "./stalled-clients.ts";
-import type { Client, SharedState } from "./state/index.ts";
+import { type Client, SCARCITY_THRESHOLD, type SharedState } from "./state/index.ts";
 import { StreamingClients } from "./streaming-clients.ts";
 
 const KIB = 1024;
@@ -20,8 +20,6 @@ export const UNREAD_REPLIES_STALL_MS = 2_000;
 export const UNREAD_REPLIES_CHECK_MS = 250;
 /** The interval of the search for idle and slow connections. For 10,000 connections it takes under a millisecond. */
 export const CLIENTS_CHECK_MS = 1_000;
-/** Connections, or the memory for partial commands, are scarce when this fraction is in use. */
-export const SCARCITY_THRESHOLD = 0.9;
 /** When resources are scarce, a client that has not authenticated within this time is disconnected. */
 export const UNAUTHENTICATED_MS_MAX = 10_000;
 /** A queued transaction of at most this size is never discarded to free memory. 10,000 of them take 80 MiB. */
@@ -185,8 +183,7 @@ export class ClientReaper {
 
   /** Whether connections, or the memory for partial commands, are nearly used up. */
   get isUnderPressure(): boolean {
-    const { size, settings } = this.#shared;
-    return size >= settings.clientsMax * SCARCITY_THRESHOLD || this.#isInputScarce;
+    return this.#shared.areConnectionsScarce || this.#isInputScarce;
   }
 
   get #isInputScarce(): boolean {

@@ -29,7 +29,7 @@ import {
   subcommandOrArityError,
   unknownCommandError,
 } from "./checks/index.ts";
-import type { LocalCommands } from "./handlers/index.ts";
+import { type LocalCommands, takeTag } from "./handlers/index.ts";
 import { IndexRequest } from "./index-request.ts";
 import { LargeCommands } from "./large-commands.ts";
 import { PendingPublishes } from "./pending-publishes.ts";
@@ -176,17 +176,16 @@ export class CommandIntake {
 
   /** Parses and starts one command. Returns false if there is none, or if it must wait. */
   #parseNext(): boolean {
-    const parser = this.#parser;
     this.#largeCommands.release();
-    switch (parser.next()) {
+    switch (this.#parser.next()) {
       case Parsed.command:
         return this.#startParsed();
       case Parsed.overLimit:
-        return this.#reply(failTransaction(this.#transactions, undefined, err(parser.errorText)));
+        return this.#reply(failTransaction(this.#transactions, undefined, err(this.#parser.errorText)));
       case Parsed.tooLargeWhileLoading:
         return this.#reply(failTransaction(this.#transactions, undefined, LOADING));
       case Parsed.protocolError:
-        this.#reply(err(parser.errorText));
+        this.#reply(err(this.#parser.errorText));
         this.#client.closeAfterReplies();
         return false;
       default:
@@ -214,6 +213,7 @@ export class CommandIntake {
     if (parser.exceedsLevel2Limits)
       this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
     const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
+    if (spec?.family === "proxy" && takeTag(spec, this.#client)) return true;
     return spec === once ? this.#startOnce() : this.#checkAndStart(spec, 0, undefined);
   }
 

@@ -1,6 +1,6 @@
 import { databaseOf } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { type ErrorReply, NIL, READ_ONLY, type Reply } from "../../execution/commands/index.ts";
+import { type ErrorReply, LANE_REFUSALS, NIL, READ_ONLY, type Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { CoordinationReason, NodeApi } from "../../node/index.ts";
 import { pipelineOrderOf } from "../../replication/cluster/index.ts";
@@ -124,6 +124,9 @@ export class RequestSender {
     // A held request may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after
     // that. Any other request has started before the subscription.
     if (request.state !== RequestState.held) return undefined;
+    const { lane } = client;
+    if (lane !== undefined && (request.group !== lane.shard || this.#node.shardOf(request.slot) !== lane.shard))
+      return LANE_REFUSALS.otherShards;
     // The cluster may have become read-only since, or since MULTI. Sessions may still be opened and closed.
     if (request.isWrite && isReadOnlyFor(client, this.#node) && request.spec.run !== undefined) return READ_ONLY;
     return client.subscriber?.checkCommand(request.clientSpec, request.clientArgs);
@@ -147,7 +150,7 @@ export class RequestSender {
   #admit(request: InFlightRequest): boolean {
     const client = this.#client;
     if (this.#node.ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
-    const mode = client.orderedPipelines ?? pipelineOrderOf(this.#node.map);
+    const mode = client.orderedPipelines ?? client.proxyOrder ?? pipelineOrderOf(this.#node.map);
     const isOrdered = mode === true;
     if (this.#shared.pause.holds(request.isWrite)) return false;
     this.#order.prepare(request, mode === "slot");
@@ -192,7 +195,9 @@ export class RequestSender {
     this.#ownerChanges = ownerChanges;
     // A log operation, such as opening a session, has no command handler (`spec.run`), so the coordinator cannot run
     // it. It gets no pipeline id, because a shard would otherwise escalate it along with an earlier write.
-    if (request.isLogged && request.group !== TO_COORDINATOR && request.spec.run !== undefined) {
+    // Nor do the writes of a lane, which belong to different clients.
+    const isOrdered = request.spec.run !== undefined && client.lane === undefined;
+    if (request.isLogged && request.group !== TO_COORDINATOR && isOrdered) {
       if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
       request.pipelineId = this.#pipelineId;
     }

@@ -67,7 +67,7 @@ export class SlowCommands {
       command.clientArgs ?? command.args,
       command.spelling,
     );
-    log.add(shown, value, command.owner, Math.floor(this.#wallMs() / 1000), lengthMax);
+    log.add(shown, value, command.origin ?? command.owner, Math.floor(this.#wallMs() / 1000), lengthMax);
   }
 
   /** Call this after the lengths of the logs have been changed. */

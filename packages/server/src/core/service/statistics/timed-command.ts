@@ -19,10 +19,12 @@ export interface TimedCommand {
   readonly clientArgs?: readonly Uint8Array[];
   readonly spelling: Spelling;
   readonly owner: CommandClient;
+  /** It is shown instead of `owner` if that is a connection which the clients of a proxy share. */
+  readonly origin?: CommandClient | undefined;
 }
 
 /** A command that is executed by a shard. */
-export interface TimedRequest extends Required<TimedCommand> {
+export interface TimedRequest extends Required<Omit<TimedCommand, "origin">> {
   /** The value that `CommandTimer.arrivalUs` returned. */
   readonly arrivedUs: number;
   /** Undefined while a read is being repeated, because its first reply was dropped. */

@@ -11,4 +11,5 @@
  * It does not: know about transactions, or decide when a command may run.
  */
 export { LocalCommands } from "./local-commands.ts";
+export { takeTag } from "./proxied-client.ts";
 export { WAIT_MS_MAX } from "./wait.ts";

@@ -28,7 +28,7 @@ import { connectionHandlers } from "./connection.ts";
 import { cursorHandlers } from "./cursor.ts";
 import { hidingCluster } from "./hidden-cluster.ts";
 import { migrate } from "./migrate.ts";
-import { via } from "./proxied-client.ts";
+import { NOT_A_PROXY, via } from "./proxied-client.ts";
 import { ProxyView } from "./proxy-view.ts";
 import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 import { syncHandlers } from "./sync.ts";
@@ -78,6 +78,7 @@ export class LocalCommands {
       ...cursorHandlers(shared),
       "sherd.await": (args, client) => awaitCommand(args, client, shared),
       "sherd.via": (args, client) => via(args, client, shared),
+      "sherd.for": () => NOT_A_PROXY,
       "sherd.view": (args, client) => view.handle(args, client),
       migrate: (args, client) => migrate(args, client, shared),
       ...pubsubHandlers(pubsub, node),

@@ -27,7 +27,8 @@ export function option([name, value, ...rest]: readonly Uint8Array[], client: Cl
   const field = OPTIONS.get(word(name as Uint8Array));
   if (field === undefined) return UNKNOWN_OPTION;
   if (value === undefined) {
-    const current = client[field] ?? clusterSettingsOf(map)[field];
+    const ofProxy = field === "orderedPipelines" ? client.proxyOrder : undefined;
+    const current = client[field] ?? ofProxy ?? clusterSettingsOf(map)[field];
     if (current === "slot") return bulkText(current);
     return bulkText(current ? "yes" : "no");
   }

@@ -3,6 +3,7 @@
  * of `Client` that is not a method, so new state does not compile until it has a row.
  */
 
+import type { LaneState } from "../../../execution/commands/index.ts";
 import type { Tracker } from "../../tracking/index.ts";
 import type { Client } from "../state/index.ts";
 
@@ -58,6 +59,7 @@ const HANDLING: Readonly<Record<StateName, Handling>> = {
   address: "proxy",
   proxyToken: "proxy",
   needsPassword: "proxy",
+  proxyOrder: "proxy",
   // SHERD.VIA WRITTEN stands for the shards that WAIT must ask.
   order: "proxy",
   // The proxy queues the commands again, and a lost WATCH fails EXEC.
@@ -78,6 +80,7 @@ const HANDLING: Readonly<Record<StateName, Handling>> = {
   // Both are always false on the port that a proxy uses.
   redirect: "connection",
   isOnClusterPort: "connection",
+  lane: "connection",
   id: "connection",
   socket: "connection",
   openedMs: "connection",
@@ -116,3 +119,26 @@ const RESTORERS = [...new Set(Object.values(HANDLING))].filter((handling) => typ
 /** Returns the commands that give a new connection this client's state, after AUTH. */
 export const commandsToRestore = (client: Client): string[][] =>
   RESTORERS.map((restorer) => restorer(client)).filter((command) => command !== false);
+
+/** The state that does not affect a request to one shard, apart from the protocol in `hello`. */
+const IGNORED_BY_LANES: ReadonlySet<Handling> = new Set([
+  hello,
+  HANDLING.libraryName,
+  HANDLING.libraryVersion,
+  HANDLING.atomicMultiKeyCommands,
+  HANDLING.orderedPipelines,
+]);
+
+/** A lane takes over the user, the protocol and the database. Any other state, also a future one, rules lanes out. */
+export function laneStateOf(client: Client): LaneState | undefined {
+  const { user, resp, name } = client;
+  if (user === undefined || client.selectFailed || client.isListening || client.tracker !== undefined) return undefined;
+  const setup = resp === 3 ? [["HELLO", "3"]] : [];
+  for (const restorer of RESTORERS) {
+    const command = !IGNORED_BY_LANES.has(restorer) && restorer(client);
+    if (command === false) continue;
+    if (restorer !== HANDLING.database) return undefined;
+    setup.push(command);
+  }
+  return { user: user.name, setup, name };
+}

@@ -2,6 +2,7 @@ import { latin1 } from "../../../base/index.ts";
 import {
   bulkText,
   err,
+  type LanesView,
   NOT_AN_INTEGER,
   type NodeView,
   parseInt64,
@@ -62,6 +63,10 @@ export class ProxyView {
       isOrdered: pipelineOrderOf(map) === true,
       topology: needsTopology ? topologyOf(map) : undefined,
       busyNodes: node.busyPeers,
+      isOrderedBySlot: pipelineOrderOf(map) === "slot",
+      hasReplicas: map.shards.some(({ replicas }) => replicas.some((replica) => replica.node === node.id)),
+      room: this.#room,
+      lanes: this.#lanesFor(client),
       connections:
         connections &&
         latin1(connections)
@@ -69,6 +74,23 @@ export class ProxyView {
           .map((name) => this.#progressOf(name)),
     };
     return bulkText(JSON.stringify(view));
+  }
+
+  get #room(): NodeView["room"] {
+    const { size, settings, areConnectionsScarce } = this.#shared;
+    if (size >= settings.clientsMax) return "none";
+    return areConnectionsScarce ? "little" : "ample";
+  }
+
+  #lanesFor({ isAuthenticated }: Client): LanesView | undefined {
+    const { node, serverInfo, pause, monitors, settings } = this.#shared;
+    if (serverInfo.respPortMode !== "single" || pause.holds(true)) return undefined;
+    const nodes = [...node.map.nodes.keys()];
+    const leaders = (isAuthenticated ? node.map.shards : []).flatMap(({ group }) => {
+      const leader = node.leaderOf(group)?.node;
+      return leader !== undefined && node.isUp(leader) ? [[group, nodes.indexOf(leader)] as const] : [];
+    });
+    return { leaders, isMonitored: monitors.size > 0, timeoutSeconds: settings.timeoutSeconds };
   }
 
   /** The name includes the token, so only a connection's own proxy can ask about it. */

@@ -27,6 +27,7 @@ import {
   type TimedRequest,
 } from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
+import type { Lane } from "./lane.ts";
 import { AT_NODE, assertTransition, changeIn, type RequestCounts, RequestState, UNANSWERED } from "./request-state.ts";
 
 /**
@@ -78,6 +79,7 @@ export interface RequestOwner extends CommandClient {
   /** The client accepts stale reads (READONLY), so any replica may serve them. */
   readonly allowStale: boolean;
   readonly user: User | undefined;
+  readonly lane?: Lane | undefined;
   readonly loadGuard: LoadGuard;
   readonly isStandbyWriter: boolean;
   /** Defined if the client is behind a proxy. */
@@ -147,6 +149,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   traced = false;
   readonly spelling: Spelling;
   readonly owner: RequestOwner;
+  readonly origin: CommandClient | undefined;
   #state: RequestState = RequestState.held;
   readonly #ownSpec: CommandSpec;
   readonly #loadStamp: number;
@@ -166,7 +169,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.#ownSpec = spec;
     this.args = args;
     this.slot = slot;
-    this.redirect = owner.redirect;
+    this.redirect = owner.redirect || owner.lane !== undefined;
     this.allowStale = owner.allowStale;
     this.group = group;
     this.ownGroup = group;
@@ -176,6 +179,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.checkedForUser = owner.user;
     this.spelling = owner.spelling;
     this.owner = owner;
+    this.origin = owner.lane?.origin;
     this.#loadStamp = owner.loadGuard.stamp;
   }
 
@@ -269,6 +273,8 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
       this.spec = this.#ownSpec;
       if (reply.type === "error" && UNKNOWN_OUTCOME_KINDS.has(reply.kind)) return this.complete(LOGGED_READ_LOST);
     }
+    const refusal = owner.lane?.refusalOf(reply, this.isWrite);
+    if (refusal !== undefined) return this.complete(refusal);
     if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return owner.onEscalated(this, reply);
     if (this.#state === RequestState.outdated && !owner.closed && dependsOnData(reply))
       return owner.onPostponed(this, replyBytes(reply));

@@ -32,6 +32,7 @@ export {
   spansShards,
   TO_COORDINATOR,
 } from "./in-flight-request.ts";
+export { Lane, proxiedAddressOf } from "./lane.ts";
 export { PendingLocalCommand } from "./pending-local-command.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
 export { RequestCounts, RequestState } from "./request-state.ts";

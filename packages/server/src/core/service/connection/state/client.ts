@@ -19,6 +19,7 @@ import type { Tracker, TrackingClient } from "../../tracking/index.ts";
 import {
   type ClientSocket,
   type InFlightRequest,
+  type Lane,
   ReplyQueue,
   RequestCounts,
   type RequestOwner,
@@ -87,6 +88,9 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   address: string;
   /** Set by SHERD.VIA. It identifies a proxy's client across the connections that the proxy opens for it. */
   proxyToken: string | undefined;
+  /** These two are set by SHERD.VIA. The order applies instead of the cluster's, while `orderedPipelines` is undefined. */
+  lane: Lane | undefined;
+  proxyOrder: PipelineOrder | undefined;
   /** Set while a SHERD.AWAIT has returned an offer. Call it when the attempt has completed, or will not come. */
   onAttemptEnd: ((isWithdrawn: boolean) => void) | undefined;
   readonly openedMs: number;

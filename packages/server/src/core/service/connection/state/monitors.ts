@@ -45,7 +45,7 @@ export class Monitors {
       sub === undefined
         ? redactedCommand(spec, args, from.spelling)
         : redactedCommand(sub, args.slice(1), withSubcommand(from.spelling, spec, name as Uint8Array));
-    this.#send(monitorLine(from.database, from.address, shown), wallMs);
+    this.#send(monitorLine(from.database, (from.lane?.origin ?? from).address, shown), wallMs);
   }
 
   /** Shows the commands that scripts called, which are attached to the reply of the script or EXEC. */

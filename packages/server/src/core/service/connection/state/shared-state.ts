@@ -21,6 +21,9 @@ import { IntakeTimeSlice } from "./intake-time-slice.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 
+/** Connections, or the memory for partial commands, are scarce when this fraction is in use. */
+export const SCARCITY_THRESHOLD = 0.9;
+
 /** Whether a local command may be expensive, as INFO, COMMAND and CLIENT LIST are. */
 export const isExpensive = ({ name, flags }: CommandSpec, pubsub: PubSub): boolean =>
   !flags.includes("fast") || (name === "publish" && pubsub.publishIsSlow);
@@ -144,6 +147,10 @@ export class SharedState {
 
   get size(): number {
     return this.clients.size;
+  }
+
+  get areConnectionsScarce(): boolean {
+    return this.size >= this.settings.clientsMax * SCARCITY_THRESHOLD;
   }
 
   get all(): IterableIterator<Client> {

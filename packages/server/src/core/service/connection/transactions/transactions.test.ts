@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX } from "../../../base/index.ts";
 import { errorReply, OK } from "../../../execution/commands/index.ts";
-import { CLIENTS_CHECK_MS, SCARCITY_THRESHOLD } from "../client-reaper.ts";
+import { CLIENTS_CHECK_MS } from "../client-reaper.ts";
+import { SCARCITY_THRESHOLD } from "../state/index.ts";
 import { FakeClient, type Shown } from "../testing/fake-client.ts";
 import { fieldsOf, world } from "../testing/world.ts";
 import { TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";

@@ -103,7 +103,9 @@ export class Transactions implements TransactionState {
   }
 
   get #isOrdered(): boolean {
-    return (this.#client.orderedPipelines ?? pipelineOrderOf(this.#shared.node.map)) === true;
+    return (
+      (this.#client.orderedPipelines ?? this.#client.proxyOrder ?? pipelineOrderOf(this.#shared.node.map)) === true
+    );
   }
 
   get #shardOf(): ShardOf | undefined {

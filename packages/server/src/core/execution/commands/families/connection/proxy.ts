@@ -1,5 +1,6 @@
 /** The commands with which `sherd proxy` uses a node, and the JSON in their replies (docs/inside/proxy.md). */
 
+import { type ErrorReply, errorReply } from "../../machinery/replies/errors.ts";
 import { defineCommand } from "../../machinery/spec/define.ts";
 import type { CommandSpec } from "../../types.ts";
 
@@ -30,7 +31,34 @@ export interface NodeView {
   readonly busyNodes?: readonly string[] | undefined;
   /** For each connection that was asked about: WAITS_FOR_NODE, or else the bytes that it has received. Since 0.9.0. */
   readonly connections?: readonly number[] | undefined;
+  /** The cluster's `ordered-pipelines` is `slot`. Since 0.9.0. */
+  readonly isOrderedBySlot?: boolean | undefined;
+  /** The node has a replica of some shard. Since 0.9.0. */
+  readonly hasReplicas?: boolean | undefined;
+  /** The node's room for connections. With `little`, it refuses lanes. Since 0.9.0. */
+  readonly room?: "ample" | "little" | "none" | undefined;
+  /** It is left out during CLIENT PAUSE, and unless that command reaches all nodes. Since 0.9.0. */
+  readonly lanes?: LanesView | undefined;
 }
+
+export interface LanesView {
+  /** The leaders that the node reaches, as places in `Topology.addresses`. It is empty before authentication. */
+  readonly leaders: readonly (readonly [shard: number, node: number])[];
+  /** A client of this node uses MONITOR, and would miss the commands that go to other nodes. */
+  readonly isMonitored: boolean;
+  /** The node's setting `timeout`. */
+  readonly timeoutSeconds: number;
+}
+
+/** A lane refuses a read whose reply is larger. */
+export const LANE_REPLY_BYTES_MAX: number = 256 * 1024;
+
+/** A lane's refusals, besides the MOVED of a follower. Proxies tell them apart by their texts, which must not change. */
+export const LANE_REFUSALS: Readonly<Record<"otherShards" | "locked" | "largeReply", ErrorReply>> = {
+  otherShards: errorReply("MOVED", "The request needs other shards than that of its lane"),
+  locked: errorReply("MOVED", "A lane does not wait for a lock"),
+  largeReply: errorReply("MOVED", "The reply is too large for a lane"),
+};
 
 /** The node is working on a command of the connection, or holds one. */
 export const WAITS_FOR_NODE = -1;
@@ -69,13 +97,26 @@ export interface ConnectionState {
    * It is null if even other commands would behave differently there.
    */
   readonly restore: readonly (readonly string[])[] | null;
+  /** The connection's own `ordered-pipelines` is `slot`. Since 0.9.0. */
+  readonly isOrderedBySlot?: boolean | undefined;
+  /** It is left out if the connection has no user, or a state that it cannot share with others. Since 0.9.0. */
+  readonly lane?: LaneState | undefined;
+}
+
+/** What a lane needs in order to run a client's commands. */
+export interface LaneState {
+  readonly user: string;
+  /** The commands, in latin1, that give a lane this state after AUTH. */
+  readonly setup: readonly (readonly string[])[];
+  /** The client's name, for SHERD.FOR. */
+  readonly name: string;
 }
 
 /** ACL rules do not apply to these commands. Their handlers check what the user may do. */
 const OPEN_TO_ALL = { since: "", flags: ["noscript", "loading", "stale", "fast", "no_auth"] } as const;
 
 export const proxyCommands: Readonly<
-  Record<"view" | "via" | "round" | "openSlot" | "closeSlot" | "cancelSlot" | "await", CommandSpec>
+  Record<"view" | "via" | "for" | "round" | "openSlot" | "closeSlot" | "cancelSlot" | "await", CommandSpec>
 > = {
   view: defineCommand("proxy", {
     ...OPEN_TO_ALL,
@@ -88,10 +129,18 @@ export const proxyCommands: Readonly<
   via: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.via",
-    syntax: "SHERD.VIA token [ADDRESS host:port] [PASSWORD] [WRITTEN]",
+    syntax: "SHERD.VIA token [ADDRESS host:port] [PASSWORD] [WRITTEN] [SHARD shard] [ORDER <NO | SLOT>] [LANE shard]",
     summary:
-      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted. After WRITTEN, WAIT asks all shards.",
+      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted. After WRITTEN, WAIT asks all shards, and after SHARD that one too. ORDER replaces the cluster's `ordered-pipelines`. After LANE, requests that need another shard or node get MOVED.",
     arity: -2,
+  }),
+  for: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.for",
+    syntax: "SHERD.FOR address-and-name",
+    summary:
+      "Names the client of a lane's next commands, for MONITOR and SLOWLOG. It needs SHERD.VIA, and has no reply.",
+    arity: 2,
   }),
   round: defineCommand("proxy", {
     ...OPEN_TO_ALL,
