@@ -2,7 +2,7 @@
 const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: string]>> = {
   published: ["./published/main.js", "rates and failover beside Valkey, Kvrocks and etcd, or beside another build"],
   proxy: ["./proxy/main.js", "the application loads through sherd proxy, beside the same loads without it"],
-  scale: ["./scale/main.js", "the estimated capacity of 3, 6 and 12 nodes"],
+  scale: ["./scale/main.js", "the rates of 3, 6 and 12 nodes, each limited to a part of a core"],
   large: ["./large/main.js", "rates, memory and restarts with far more data than memory"],
   import: ["./import/main.js", "time of importing, exporting and copying many small keys"],
   archive: ["./archive/main.js", "lag and cost of continuous backup"],

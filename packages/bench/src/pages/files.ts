@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Results as BusyDay } from "../busy-day/results.ts";
 import type { Results as Parts } from "../published/results.ts";
-import type { Results as Shapes } from "../scale/results.ts";
+import type { Results as Scale } from "../scale/results.ts";
 import type { Reports } from "./reports.ts";
 
 /** Paths are relative to the repository's root, or to the directory that `--out` names. */
@@ -12,7 +12,7 @@ export const ROOT: string = fileURLToPath(new URL("../../../../", import.meta.ur
 /** The contents of the result files, by the files' names. */
 export interface Stored {
   readonly published: Parts;
-  readonly scale: Shapes;
+  readonly scale: Scale;
   readonly reports: Reports;
   readonly "busy-day": BusyDay;
   /** The table that a test of the simulator records. */

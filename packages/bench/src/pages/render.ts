@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { busyDayBlockOf } from "../busy-day/results.ts";
 import { blocksOf } from "../published/tables.ts";
-import { capacityBlocksOf } from "../scale/pages.ts";
+import { chartOf } from "../scale/chart.ts";
+import { capacityBlockOf } from "../scale/pages.ts";
 import { ROOT, type Stored, storedIn, write } from "./files.ts";
 import { proxyShareOf, reportBlocksOf } from "./reports.ts";
 
@@ -32,13 +33,14 @@ export function pagesOf(stored: Partial<Stored>): Map<string, string> {
   const { published = {}, scale = {}, reports = {}, waits } = stored;
   const blocks = {
     ...blocksOf(published, proxyShareOf(reports)),
-    ...capacityBlocksOf(scale),
+    capacity: capacityBlockOf(scale),
     ...reportBlocksOf(reports),
     "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),
     waits: waits === undefined ? "" : markdownOf(waits),
   };
   const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];
-  return new Map(["README.md", "docs/run/performance.md", "docs/inside/benchmarks.md"].map(filled));
+  const pages = new Map(["README.md", "docs/run/performance.md", "docs/inside/benchmarks.md"].map(filled));
+  return pages.set("docs/run/scale.svg", chartOf(scale));
 }
 
 export function render(out: string): void {

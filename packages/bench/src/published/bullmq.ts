@@ -5,19 +5,19 @@ import { HOST } from "../redis/load.ts";
 
 const require = createRequire(import.meta.url);
 const WORKERS = 4;
-const JOB_DATA = { text: "x".repeat(200) };
+export const JOB_DATA: object = { text: "x".repeat(200) };
 /** The number of completed jobs that the queue keeps. */
-const JOBS_KEPT = 100;
+export const JOBS_KEPT = 100;
 
 /** The part of BullMQ that the benchmark uses. */
-interface BullMQ {
+export interface BullMQ {
   readonly Queue: new (
     name: string,
     options: object,
   ) => EventEmitter & { add(name: string, data: object, options: object): Promise<unknown>; close(): Promise<void> };
   readonly Worker: new (
     name: string,
-    work: () => Promise<void>,
+    work: (job: { readonly name: string }) => Promise<void>,
     options: object,
   ) => EventEmitter & { waitUntilReady(): Promise<unknown>; close(force: boolean): Promise<void> };
 }

@@ -1,59 +1,57 @@
-import { median } from "sherd/core/base";
 import type { Machine } from "../machine.ts";
-import type { LoadName } from "./loads.ts";
+import type { Row } from "./rows.ts";
 
-export interface Shape {
-  /** A check has unreplicated sherd nodes, and compares the estimate with a real rate. */
-  readonly kind: "sherd" | "check";
-  readonly nodes: number;
-  readonly shards: number;
-}
-
-/** One interval of a running load. */
+/** The interval in which a row is measured. */
 export interface Sample {
-  /** The operations that have succeeded. */
-  readonly operations: number;
+  readonly perSecond: number;
+  /** The share of its limit that each node's main thread has used. */
+  readonly nodesBusy: readonly number[];
+  /** The share of the time in which the host's cores have run or were stolen. */
+  readonly hostBusy: number;
+  /** The share of a core that the busiest main thread of the load generator and the proxies has used. */
+  readonly clientBusy: number;
+}
+
+export interface Measurement extends Sample {
+  /** The coordinator's requests divided by all commands. A proxy's round is one request with many commands. */
+  readonly coordinatorShare: number;
+  /** False if the rate was still rising at the end of the warm-up. */
+  readonly isLevel: boolean;
+}
+
+/** One row on one size of cluster. */
+export interface Cell extends Measurement {
+  readonly row: string;
+  readonly nodes: number;
+  /** The share of a core to which each node's main thread was limited. */
+  readonly share: number;
   readonly seconds: number;
-  readonly p99Ms: number;
-  /** The CPU time of the busiest node's main thread, of all main threads, and of all threads of all nodes. */
-  readonly busiestMs: number;
-  readonly mainMs: number;
-  readonly allMs: number;
-}
-
-export interface LoadResult {
-  readonly samples: readonly Sample[];
-  /** In a check, the samples for which the nodes and the load generator were confined to one core. */
-  readonly confined?: readonly Sample[];
-  /** The number of error replies by their first word, including those of the warm-up. */
-  readonly errors: Readonly<Record<string, number>>;
-}
-
-export type LoadResults = Partial<Record<LoadName, LoadResult>>;
-
-export interface ShapeResult extends Shape {
   readonly version: string;
   readonly machine: Machine;
-  readonly loads: LoadResults;
 }
 
-/** The content of `packages/bench/results/scale.json`: the shapes by their names. */
-export type Results = Readonly<Record<string, ShapeResult>>;
+/** The content of `packages/bench/results/scale.json`. A key consists of the row's name and the number of nodes. */
+export type Results = Readonly<Record<string, Cell>>;
 
-/** The operations per second at which the busiest main thread would use a whole core. */
-export const capacityOf = ({ operations, busiestMs }: Sample): number => operations && (1_000 * operations) / busiestMs;
-export const rateOf = ({ operations, seconds }: Sample): number => operations / seconds;
+/** The preset gives every node one replica. */
+export const NODES_PER_SHARD = 3;
+/** A resource counts as saturated from this share on. */
+const SATURATED = 0.9;
 
-/** Joins consecutive samples. Replies come in bursts, so their sum is steadier than their median. */
-export function totalOf(samples: readonly Sample[]): Sample {
-  const sum = (field: keyof Sample): number => samples.reduce((total, sample) => total + sample[field], 0);
-  const p99Ms = median(samples.map((sample) => sample.p99Ms));
-  return {
-    operations: sum("operations"),
-    seconds: sum("seconds"),
-    p99Ms,
-    busiestMs: sum("busiestMs"),
-    mainMs: sum("mainMs"),
-    allMs: sum("allMs"),
-  };
+/** A saturated host comes first, because a node that gets fewer requests can use up its limit on smaller batches. */
+export function bottleneckOf({ nodesBusy, hostBusy, clientBusy }: Sample): "host" | "nodes" | "latency" {
+  if (Math.max(hostBusy, clientBusy) >= SATURATED) return "host";
+  return Math.max(...nodesBusy) >= SATURATED ? "nodes" : "latency";
 }
+
+export const sizesOf = (cells: readonly Cell[]): number[] =>
+  [...new Set(cells.map(({ nodes }) => nodes))].sort((a, b) => a - b);
+
+/** Returns a row's cells, from the smallest cluster to the largest. */
+export const cellsOf = (results: Results, { name }: Row): Cell[] =>
+  Object.values(results)
+    .filter(({ row }) => row === name)
+    .sort((a, b) => a.nodes - b.nodes);
+
+export const percent = (share: number): string =>
+  `${share > 0 && share < 0.01 ? "below 1" : Math.round(100 * share)} %`;

@@ -1,86 +1,87 @@
+/** Runs a workload, and measures its rate and who is busy with it. */
+import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { closedLoop, cpuSecondsOf, mainThreadCpuSeconds, summarizeLatencies } from "@sherd/testkit";
-import { SeededRandom } from "sherd/core/base";
+import { closedLoop, mainThreadCpuSeconds } from "@sherd/testkit";
 import { rounded } from "../published/results.ts";
-import { ErrorReply } from "./clients.ts";
-import { type Application, connectFor, type Load, type Ports } from "./loads.ts";
-import { capacityOf, type Sample } from "./results.ts";
+import type { Workload } from "./loads.ts";
+import type { Sample } from "./results.ts";
 
-export interface Target {
-  /** The node to which each application server connects. */
-  readonly nodes: readonly Ports[];
-  readonly processIds: readonly number[];
+/** An operation that is still in flight this long after the end of its load counts as lost. */
+const DRAIN_MS_MAX = 30_000;
+
+/** Waits while the load runs, and returns its operations per second. */
+export type RateOver = (seconds: number) => Promise<number>;
+
+async function inTime(work: unknown, what: string): Promise<void> {
+  const late = delay(DRAIN_MS_MAX, "late", { ref: false });
+  if ((await Promise.race([work, late])) === "late") throw new Error(`${what} within ${DRAIN_MS_MAX} ms`);
 }
 
-/** A warm-up goes on while a sample beats all earlier ones by this factor. */
-const RISE_MIN = 1.05;
-/**
- * While the main threads have less than this share of the CPU time, V8 is taken to be compiling on other threads. On a
- * crowded host, the estimate can stay level for many seconds meanwhile.
- */
-const MAIN_SHARE_MIN = 0.7;
-
-/** Takes samples until the estimate has stopped rising and V8 has stopped compiling, but at most `samplesMax`. */
-export async function warmUp(sample: () => Promise<Sample>, samplesMax: number): Promise<void> {
-  let best = 0;
-  for (let taken = 0; taken < samplesMax; taken += 1) {
-    const latest = await sample();
-    if (capacityOf(latest) < best * RISE_MIN && latest.mainMs >= latest.allMs * MAIN_SHARE_MIN) return;
-    best = Math.max(best, capacityOf(latest));
-  }
-}
-
-/**
- * Runs a load while `use` takes samples of it. The load does not pause between samples, because its queues would have
- * to fill again. Error replies are counted, and any other failure rejects.
- */
+/** Runs the workload without a pause until `use` is done, and closes it. Rejects if any operation fails. */
 export async function underLoad<Result>(
-  { nodes, processIds }: Target,
-  load: Load,
-  use: (sample: (seconds: number) => Promise<Sample>) => Promise<Result>,
-): Promise<{ result: Result; errors: Record<string, number> }> {
-  const applications = await Promise.all(nodes.map((ports) => connectFor(load, ports)));
-  const random = new SeededRandom(1);
-  const errors: Record<string, number> = {};
-  let latenciesMs: number[] = [];
-  let isOver = false;
-  const operate = async (caller: number): Promise<void> => {
-    const startedMs = performance.now();
-    try {
-      await load.step(applications[caller % nodes.length] as Application, random);
-      latenciesMs.push(performance.now() - startedMs);
-    } catch (error) {
-      if (!(error instanceof ErrorReply)) throw error;
-      const [kind = ""] = error.message.split(" ");
-      errors[kind] = (errors[kind] ?? 0) + 1;
-    }
-  };
-  const running = closedLoop(nodes.length * load.callers, () => isOver, operate);
-  const sample = async (seconds: number): Promise<Sample> => {
-    latenciesMs = [];
-    const before = processIds.map((id) => mainThreadCpuSeconds(id));
-    const [allBefore, startedMs] = [cpuSecondsOf(processIds), performance.now()];
-    await Promise.race([delay(seconds * 1_000), running]);
-    const used = processIds.map((id, at) => mainThreadCpuSeconds(id) - (before[at] as number));
-    return {
-      operations: latenciesMs.length,
-      seconds: rounded((performance.now() - startedMs) / 1_000),
-      busiestMs: rounded(1_000 * Math.max(...used)),
-      mainMs: Math.round(1_000 * used.reduce((sum, time) => sum + time, 0)),
-      allMs: Math.round(1_000 * (cpuSecondsOf(processIds) - allBefore)),
-      p99Ms: summarizeLatencies(latenciesMs, 1).p99Ms,
-    };
-  };
+  workload: Workload,
+  signal: AbortSignal,
+  use: (rateOver: RateOver) => Promise<Result>,
+): Promise<Result> {
+  let [operations, isOver] = [0, false];
+  const running = closedLoop(
+    workload.callers,
+    () => isOver,
+    async (caller) => {
+      await workload.operate(caller);
+      operations += 1;
+    },
+  );
+  // A failure between two intervals is thrown by the next one, or at the end.
+  running.catch(() => {});
   try {
-    const sampling = use(sample).finally(() => {
-      isOver = true;
+    const result = await use(async (seconds) => {
+      const [before, startedMs] = [operations, performance.now()];
+      await Promise.race([delay(seconds * 1_000, undefined, { signal }), running]);
+      return (1_000 * (operations - before)) / (performance.now() - startedMs);
     });
-    const [result] = await Promise.all([sampling, running]);
-    return { result, errors };
+    isOver = true;
+    await inTime(running, "some operations have not completed");
+    return result;
   } finally {
-    for (const { client, transactions } of applications) {
-      client.close();
-      transactions.close();
-    }
+    isOver = true;
+    await inTime(workload.close(), "the clients have not closed");
   }
+}
+
+/** The fields are user, nice, system, idle, iowait, irq, softirq and steal. */
+function hostTicks(): { idle: number; all: number } {
+  const ticks = readFileSync("/proc/stat", "utf8").split(/\s+/, 9).slice(1).map(Number);
+  const sum = (fields: readonly number[]): number => fields.reduce((total, field) => total + field, 0);
+  return { idle: sum(ticks.slice(3, 5)), all: sum(ticks) };
+}
+
+/** The returned function gives the share of a core that each main thread has used since this call. */
+function watchMainThreads(processIds: readonly number[]): () => number[] {
+  const [before, startedMs] = [processIds.map((id) => mainThreadCpuSeconds(id)), performance.now()];
+  return () => {
+    const seconds = (performance.now() - startedMs) / 1_000;
+    return processIds.map((id, at) => (mainThreadCpuSeconds(id) - (before[at] as number)) / seconds);
+  };
+}
+
+export async function takeSample(
+  rate: () => Promise<number>,
+  nodeIds: readonly number[],
+  proxyIds: readonly number[],
+  share: number,
+): Promise<Sample> {
+  const [nodes, clients, before] = [
+    watchMainThreads(nodeIds),
+    watchMainThreads([process.pid, ...proxyIds]),
+    hostTicks(),
+  ];
+  const perSecond = rounded(await rate());
+  const after = hostTicks();
+  return {
+    perSecond,
+    nodesBusy: nodes().map((used) => rounded(used / share)),
+    hostBusy: rounded(1 - (after.idle - before.idle) / (after.all - before.all)),
+    clientBusy: rounded(Math.max(...clients())),
+  };
 }

@@ -1,52 +1,69 @@
-import { expect, test } from "vitest";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test, vi } from "vitest";
 import { pagesOf } from "../pages/render.ts";
-import type { LoadResult, Sample, ShapeResult } from "./results.ts";
-import { warmUp } from "./sampling.ts";
-import { parseShape } from "./shapes.ts";
+import { Counters } from "./loads.ts";
+import type { Cell } from "./results.ts";
+import { chooseRows } from "./rows.ts";
+import { underLoad } from "./sampling.ts";
 
-const sample = (busiestMs: number, mainMs = 900): Sample => ({
-  operations: 1_000,
-  seconds: 2,
-  p99Ms: 7,
-  busiestMs,
-  mainMs,
-  allMs: 1_000,
-});
-
-const shape = (name: string, busiestMs: number, more: Partial<LoadResult> = {}): [string, ShapeResult] => [
-  name,
+const cell = (row: string, nodes: number, perSecond: number, more: Partial<Cell> = {}): [string, Cell] => [
+  `${row} ${nodes}`,
   {
-    ...parseShape(name),
-    version: "sherd 1",
+    row,
+    nodes,
+    perSecond,
+    nodesBusy: [0.5, 1],
+    hostBusy: 0.5,
+    clientBusy: 0.1,
+    coordinatorShare: 0,
+    isLevel: true,
+    share: 0.12,
+    seconds: 8,
+    version: "1",
     machine: { processors: 2, model: "a model", node: "26", stolenPercent: 0 },
-    loads: { cluster: { samples: [sample(busiestMs - 1), sample(busiestMs + 1)], errors: {}, ...more } },
+    ...more,
   },
 ];
 
-test("the pages show the estimates by cluster size, the errors and the check", () => {
+test("the table and the chart show the rates by size, and mark those that the nodes have not limited", () => {
   const pages = pagesOf({
     scale: Object.fromEntries([
-      shape("12x4", 40, { errors: { TRYAGAIN: 3 } }),
-      shape("3x1", 100),
-      shape("check-1", 100, { confined: [sample(1_000)] }),
+      cell("sessions-cluster", 12, 4_000, { hostBusy: 0.95, coordinatorShare: 0.25 }),
+      cell("sessions-cluster", 3, 1_000),
+      cell("limiter-cluster", 3, 9_000, { nodesBusy: [0.5], isLevel: false }),
     ]),
   });
-  const page = pages.get("docs/run/performance.md");
-  expect(page).toContain("| sessions, cluster client | 10,000/s | 25,000/s |");
-  expect(pages.get("docs/inside/benchmarks.md")).toContain("| sessions, cluster client | 1 | 1,000/s | 500/s | 0.50 |");
-  expect(page).toContain("3 operations failed with `TRYAGAIN`");
+  const [page, chart = ""] = [pages.get("docs/run/performance.md"), pages.get("docs/run/scale.svg")];
+  expect(page).toContain("| sessions | cluster client | 1,000/s | 4,000/s † | 4.0 | 25 % |");
+  expect(page).toContain("| rate limiter | cluster client | 9,000/s ‡ § | | | |");
+  expect(page).toContain("† The host");
+  expect(chart.match(/(?<="bar".*height=")\d+/g)).toEqual(["31", "124"]);
+  expect(chart).toContain(">4,000†<");
 });
 
-test("a warm-up outlasts a level estimate while V8 compiles, but not its limit", async () => {
-  const samples = [sample(100), sample(100, 500), sample(50), sample(50), sample(50)];
-  const takenWith = async (samplesMax: number): Promise<number> => {
-    let taken = 0;
-    await warmUp(() => Promise.resolve(samples[taken++] as Sample), samplesMax);
-    return taken;
-  };
-  expect([await takenWith(5), await takenWith(2)]).toEqual([4, 2]);
+test("concurrent increments may return in any order, but none may be lost or doubled", () => {
+  const counters = new Counters("row");
+  const [first, second] = [counters.begin("key"), counters.begin("key")];
+  first(2);
+  second(1);
+  const third = counters.begin("key");
+  for (const reply of [2, 4, null]) expect(() => third(reply)).toThrow("instead of 3 to 3");
 });
 
-test.each(["", "12", "0x1", "3x0", "check-0"])("the shape %j is refused", (name) => {
-  expect(() => parseShape(name)).toThrow("--only takes");
+test.each([
+  ["during an interval", true],
+  ["after the last interval", false],
+])("an operation that fails %s fails its row", async (_, waits) => {
+  const operate = (): Promise<void> => nextTurn().then(() => Promise.reject(new Error("TRYAGAIN")));
+  const workload = { callers: 2, operate, close: vi.fn<() => void>() };
+  const { signal } = new AbortController();
+  const measuring = underLoad(workload, signal, (rateOver) => (waits ? rateOver(1) : Promise.resolve(0)));
+  await expect(measuring).rejects.toThrow("TRYAGAIN");
+  expect(workload.close).toHaveBeenCalledOnce();
+});
+
+test("rows are chosen by name, load or route", () => {
+  const names = chooseRows("bullmq,pool,bullmq-proxy").map(({ name }) => name);
+  expect(names).toEqual(["sessions-pool", "bullmq-cluster", "bullmq-proxy"]);
+  expect(() => chooseRows("session")).toThrow("--rows takes");
 });
