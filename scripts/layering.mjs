@@ -95,7 +95,8 @@ const mayImport = {
   pubsub: ["admission", "commands", "node", "resp"],
   tracking: ["admission", "commands", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
-  dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
+  "dispatch/scripts": ["commands"],
+  dispatch: ["dispatch/scripts", "commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
   indexes: [
     "admission",
     "search",
@@ -209,7 +210,7 @@ const mayImport = {
     "connection/transactions",
   ],
   console: ["commands", "acl", "cluster", "node", "statistics", "connection"],
-  proxy: ["env", "commands", "resp", "state-machine", "connection"],
+  proxy: ["env", "commands", "resp", "state-machine", "dispatch/scripts", "connection"],
 };
 /** The same for the folders outside core. */
 const outer = {

@@ -4,7 +4,14 @@ import { ACCESS_VARIABLES, PROXY_VARIABLES, URL_VARIABLE } from "../daemon/clien
 import type { LogFormat } from "../daemon/node-log.ts";
 import { LOG_LEVELS } from "../daemon/proxy/log.ts";
 import { runProxy } from "../daemon/proxy/process.ts";
-import { CLIENT_AUTH_CHOICES, type Label, type ProxySettings, RANGES } from "../daemon/proxy/settings.ts";
+import {
+  CLIENT_AUTH_CHOICES,
+  type Label,
+  ORDER_CHOICES,
+  type ProxySettings,
+  RANGES,
+  ROUTING_CHOICES,
+} from "../daemon/proxy/settings.ts";
 import { flagOf } from "../daemon/settings/names.ts";
 import { HOST_DEFAULT, RESP_PORT_DEFAULT } from "../remote/address.ts";
 import { addCredentialOptions, connectionOption, variableText } from "./options/credentials.ts";
@@ -38,6 +45,13 @@ const ownOptions = (): Option[] => [
   new Option(
     "--standby-url <url>",
     `nodes of a standby, to which the proxy moves when it is promoted (default: ${PROXY_VARIABLES.standbyUrl})`,
+  ),
+  new Option(
+    "--ordered-pipelines <word>",
+    "let pipelined commands for different shards take effect in any order, so that shared connections scale (default: the cluster's setting)",
+  ).choices(ORDER_CHOICES),
+  new Option("--routing <word>", "send commands straight to the shards' leaders (default: yes)").choices(
+    ROUTING_CHOICES,
   ),
   new Option("--http-listen <address>", "host:port for /healthz, /readyz and /metrics (default: none)"),
   new Option("--log-level <word>", "minimum level of log messages").choices(LOG_LEVELS).default("info"),

@@ -299,6 +299,7 @@ export class ProxyScenario {
     const env = {
       monotonicMs: () => world.nowMs,
       random32: () => random.below(2 ** 32),
+      defer: (work: () => void) => world.after(0, work),
       log: (_level: string, message: string, fields?: object) =>
         void this.log.push(`${message} ${JSON.stringify(fields)}`),
     };

@@ -275,3 +275,6 @@ export const REPLICAS_PER_GROUP_MAX = 7;
 
 /** The latest expiry time, about 285,000 years after 1970. In a stored row, the next integer means no TTL. */
 export const EXPIRES_AT_MS_MAX: number = Number.MAX_SAFE_INTEGER - 1;
+
+/** Under `ordered-pipelines slot`, a request with more keys counts as using all slots, because it is checked again and again. */
+export const ORDERED_KEYS_MAX = 1_024;

@@ -2,12 +2,13 @@
  * proxy: the logic of `sherd proxy`, which runs beside an application and hides the failures of nodes from its Redis
  * clients (docs/inside/proxy.md).
  *
- * Each client has one connection to a node, with its own credentials. Its writes are numbered in a session, and are
- * repeated through another node until the shard has returned their reply.
+ * Each client has one connection to a node, with its own credentials. Its small requests first try a shared connection
+ * to their leader. Its writes are numbered in a session, and are repeated until the shard has returned their reply.
  *
  * The subfolders, from the lowest layer up:
  * - `wire`: commands, replies, and the connections to nodes that carry them
  * - `sites`: which node and which cluster to use, and the pool of sessions
+ * - `lanes`: the connections to the shards' leaders, which clients share
  * - `order`: which writes must wait for those of a client that has gone
  * - `client`: one client's input, its output, and its connection to the node
  * - `jobs`: how each kind of command is sent and repeated

@@ -6,6 +6,9 @@ export const PROXY_TICK_MS = 20;
 /** The most hedged requests in flight. Each takes a file descriptor. */
 export const HEDGES_MAX = 64;
 
+/** The most shared connections to leaders. One user needs about three for each shard. */
+export const LANES_MAX = 512;
+
 export interface ProxyLimits {
   /** Further clients are refused. A client that has disconnected counts until its writes have completed. */
   readonly clientsMax: number;
@@ -18,7 +21,10 @@ export interface ProxyLimits {
 /** A node has the same default for `maxclients`. The buffers have room for the largest reply. */
 export const PROXY_LIMITS: ProxyLimits = { clientsMax: 10_000, bufferBytesMax: 1024 ** 3, pauseMsMax: 60_000 };
 
-export type ProxyEnv = Pick<Env, "monotonicMs" | "random32" | "log">;
+export type ProxyEnv = Pick<Env, "monotonicMs" | "random32" | "log"> & {
+  /** Runs the work once the current event has been handled. */
+  readonly defer: (work: () => void) => void;
+};
 
 /** One cluster. */
 export interface ProxySite {
@@ -35,6 +41,12 @@ export type ProxyOptions = { readonly [limit in keyof ProxyLimits]?: number | un
   readonly standby?: ProxySite | undefined;
   /** Clients may act only as users that have a password, even if the cluster has others. */
   readonly requiresPassword?: boolean | undefined;
+  /** With false, all commands go through the proxy's node. */
+  readonly routing?: boolean | undefined;
+  /** It replaces the cluster's `ordered-pipelines` for the proxy's clients. */
+  readonly orderedPipelines?: "no" | "slot" | undefined;
+  /** The clients for which the process has file descriptors. Lanes use those that are left. */
+  readonly socketsMax?: number | undefined;
 };
 
 export interface ProxyStatus {
@@ -55,6 +67,7 @@ export interface ProxyStatus {
   /** The writes in doubt that are being cancelled. */
   readonly cancellations: number;
   readonly sessions: number;
+  readonly lanes: number;
   readonly bufferedBytes: number;
   /** Undefined until a node has answered. */
   readonly clusterNeedsPassword: boolean | undefined;
@@ -65,6 +78,11 @@ export class ProxyCounts {
   connections = 0;
   rejectedConnections = 0;
   commands = 0;
+  /** Commands that got their replies on lanes, and requests that were sent on one and then went home. */
+  laneCommands = 0;
+  laneFallbacks = 0;
+  /** Commands for one shard that were sent together with those for others, because of `ordered-pipelines yes`. */
+  orderedCommands = 0;
   /** Requests that were sent with a sequence number, not counting their repetitions. */
   rounds = 0;
   /** Attempts that failed and were followed by another. */

@@ -1,6 +1,15 @@
 import type { ConnectionState } from "../execution/commands/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
-import { Input, Output, PendingWrites, type Shared, type Task, Upstream } from "./client/index.ts";
+import {
+  Input,
+  LaneAccess,
+  Output,
+  PendingWrites,
+  RoundCosts,
+  type Shared,
+  type Task,
+  Upstream,
+} from "./client/index.ts";
 import { type Caller, runNextJob } from "./jobs/index.ts";
 
 /** With more input waiting than this, the socket is paused until all of it has run. */
@@ -27,12 +36,14 @@ export class Client implements ProxyClient, Caller {
   readonly output: Output;
   readonly upstream: Upstream;
   readonly writes: PendingWrites;
+  readonly lanes: LaneAccess;
+  readonly costs: RoundCosts = new RoundCosts();
   readonly address: string;
   ending: Caller["ending"];
   mustFinish = false;
   isBlocked = false;
   isBusyWorker = false;
-  jobsWithoutLookups = 0;
+  crossShardShare = 0;
   readonly #socket: ClientSocket;
   readonly #onDone: (client: Client) => void;
   readonly #task: Task;
@@ -60,13 +71,14 @@ export class Client implements ProxyClient, Caller {
     this.output = new Output(socket);
     this.upstream = new Upstream(shared, this, socket.remoteAddress);
     this.writes = new PendingWrites(shared, this, this.input);
+    this.lanes = new LaneAccess(shared, this, this.upstream, socket.remoteAddress);
     this.#socket = socket;
     this.#onDone = onDone;
     this.#task = this.#serve();
   }
 
   get bufferedBytes(): number {
-    return this.input.bufferedBytes + this.upstream.bufferedBytes + this.output.unreadBytes;
+    return this.input.bufferedBytes + this.upstream.bufferedBytes + this.lanes.bufferedBytes + this.output.unreadBytes;
   }
 
   get mayBeGone(): boolean {
@@ -92,6 +104,7 @@ export class Client implements ProxyClient, Caller {
   }
 
   tick(elapsedMs: number): void {
+    this.lanes.tick(elapsedMs);
     if (this.#isIdle) return;
     if (!this.#isWaiting || this.input.bufferedBytes === 0) this.#waitedMs = undefined;
     else this.#waitedMs = this.#waitedMs === undefined ? 0 : this.#waitedMs + elapsedMs;
@@ -144,6 +157,7 @@ export class Client implements ProxyClient, Caller {
     this.#readsAfterEnd = this.ending === "ended";
     this.input.forgetTaken();
     this.writes.onJobEnd();
+    this.lanes.onJobEnd();
   }
 
   /** Runs the client until it has to wait. */
@@ -280,7 +294,7 @@ export class Client implements ProxyClient, Caller {
     if (this.#isDone || this.#isClosing || this.ending !== undefined) return;
     this.input.push(chunk);
     this.writes.onInput(this.#isOverdue);
-    if (this.upstream.isInFlight) this.flush();
+    if (this.upstream.isInFlight || this.lanes.isInFlight) this.flush();
     else this.resume();
   }
 

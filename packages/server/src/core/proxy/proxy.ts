@@ -1,7 +1,10 @@
 import { RateLimitedLog } from "../base/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
+import { ScriptRoutes } from "../service/dispatch/scripts/index.ts";
 import { Handshakes, HEDGE_AFTER_MS, HedgeBudget, type Shared } from "./client/index.ts";
+import { Lanes } from "./lanes/index.ts";
 import {
+  LANES_MAX,
   PROXY_LIMITS,
   PROXY_TICK_MS,
   ProxyCounts,
@@ -10,6 +13,7 @@ import {
   type ProxyStatus,
 } from "./options.ts";
 import { WriteOrder } from "./order/index.ts";
+import { OrderAdvice } from "./order-advice.ts";
 import { Client, type ProxyClient } from "./proxy-client.ts";
 import { Cancellations, type Change, Sites } from "./sites/index.ts";
 
@@ -28,6 +32,8 @@ export class RedisProxy {
   readonly counts: ProxyCounts = new ProxyCounts();
   readonly #shared: Shared;
   readonly #clients: Set<Client> = new Set();
+  readonly #advice: OrderAdvice;
+  readonly #socketsMax: number;
   #tickedMs: number;
   #memoryCheckedMs = 0;
   /** When the connections to a former node are closed. */
@@ -48,18 +54,25 @@ export class RedisProxy {
       requiresPassword = false,
     } = options;
     this.#tickedMs = env.monotonicMs();
+    this.#advice = new OrderAdvice(env, counts);
+    this.#socketsMax = options.socketsMax ?? Number.POSITIVE_INFINITY;
     const log = new RateLimitedLog(env);
     const sites = new Sites(env, options, counts, (change) => this.#onChange(change));
     this.#shared = {
       env,
       counts,
       requiresPassword,
+      isRouting: options.routing !== false,
+      orderedPipelines: options.orderedPipelines,
       log,
       limits: { clientsMax, bufferBytesMax, pauseMsMax },
       sites,
       order: new WriteOrder(),
       cancellations: new Cancellations(env, log, sites),
       hedges: new HedgeBudget(),
+      lanes: new Lanes(env, log, requiresPassword),
+      scripts: new ScriptRoutes(),
+      clients: this.#clients,
       sleepers: new Set(),
       handshakes: new Handshakes(),
     };
@@ -79,7 +92,7 @@ export class RedisProxy {
   }
 
   tick(): void {
-    const { env, sites, sleepers, limits, order, hedges, cancellations } = this.#shared;
+    const { env, sites, sleepers, limits, order, hedges, cancellations, lanes } = this.#shared;
     const nowMs = env.monotonicMs();
     const elapsedMs = Math.min(nowMs - this.#tickedMs, TICK_GAP_MS_MAX);
     sites.tick(elapsedMs, limits.pauseMsMax);
@@ -89,6 +102,8 @@ export class RedisProxy {
     this.#noticeSilence();
     order.tick();
     hedges.tick(elapsedMs);
+    lanes.tick(elapsedMs, Math.min(LANES_MAX, this.#socketsMax - this.#clients.size));
+    this.#advice.tick(elapsedMs);
     for (const client of this.#clients) client.tick(elapsedMs);
     cancellations.tick(elapsedMs);
     const sleeping = [...sleepers];
@@ -97,6 +112,7 @@ export class RedisProxy {
     if (nowMs - this.#memoryCheckedMs >= MEMORY_CHECK_MS) {
       this.#memoryCheckedMs = nowMs;
       this.#limitMemory();
+      if (!sites.overflow.isEmpty) for (const { upstream } of this.#clients) sites.overflow.use(upstream.target);
     }
     if (this.#isShuttingDown && this.#clients.size === 0) {
       this.#emptySinceMs = Math.min(this.#emptySinceMs, nowMs);
@@ -122,6 +138,7 @@ export class RedisProxy {
       longestWaitMs: paused.reduce((longest, { waitedMs }) => Math.max(longest, waitedMs), 0),
       cancellations: this.#shared.cancellations.size,
       sessions: all.reduce((sum, { sessions }) => sum + sessions.size, 0),
+      lanes: this.#shared.lanes.size,
       bufferedBytes: this.#bufferedBytes,
       clusterNeedsPassword: active?.view?.needsPassword,
     };
@@ -148,16 +165,18 @@ export class RedisProxy {
     for (const client of this.#clients) client.kill();
     for (const site of this.#shared.sites.all) site.close();
     this.#shared.cancellations.close();
+    this.#shared.lanes.keepOnly(undefined);
   }
 
   #onChange(change: Change): void {
-    const { env } = this.#shared;
+    const { env, lanes, sites } = this.#shared;
     this.#graceEndsMs =
       change === "graceful" ? Math.min(this.#graceEndsMs, env.monotonicMs() + GRACE_MS) : Number.POSITIVE_INFINITY;
     for (const client of this.#clients) {
       if (change === "dataLost") client.upstream.abandon("the new cluster may lack its writes");
       client.leaveNode(change === "graceful");
     }
+    if (change !== "graceful") lanes.keepOnly(sites.target?.site);
   }
 
   /** The proxy stays with a silent node if no other answers, and its clients must not trust their caches meanwhile. */

@@ -65,9 +65,14 @@ export class RunningProxy {
     const warnings = new RateLimitedLog({ log });
     this.#onAcceptError = ({ message }) =>
       warnings.log(performance.now(), "warn", message, `a connection could not be accepted: ${message}`, {});
-    const { clientsMax, bufferBytesMax, pauseMsMax } = config;
+    const { clientsMax, bufferBytesMax, pauseMsMax, socketsMax, routing, orderedPipelines } = config;
     this.#core = new RedisProxy(
-      { monotonicMs: () => performance.now(), random32: () => randomInt(2 ** 32), log },
+      {
+        monotonicMs: () => performance.now(),
+        random32: () => randomInt(2 ** 32),
+        log,
+        defer: (work) => process.nextTick(work),
+      },
       {
         site: this.#siteOf(config.site),
         standby: config.standby && this.#siteOf(config.standby),
@@ -75,12 +80,15 @@ export class RunningProxy {
         clientsMax,
         bufferBytesMax,
         pauseMsMax,
+        socketsMax,
+        routing,
+        orderedPipelines,
       },
     );
     this.#ports = new ClientPorts(this.#core, {
       tls: tls.clients,
       socketMode: config.socketMode,
-      socketLimit: new SocketLimit(config.socketsMax, REFUSALS_MAX),
+      socketLimit: new SocketLimit(socketsMax, REFUSALS_MAX),
       keepaliveMs: KEEPALIVE_MS,
       onError: this.#onAcceptError,
     });

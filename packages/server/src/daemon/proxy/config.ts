@@ -35,6 +35,8 @@ export interface ProxyConfig {
   readonly socketsMax: number;
   readonly bufferBytesMax: number;
   readonly pauseMsMax: number;
+  readonly routing: boolean;
+  readonly orderedPipelines: ProxySettings["orderedPipelines"];
 }
 
 export interface ConfigContext {
@@ -83,6 +85,8 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
     ...clientLimits(settings.maxClients, openFilesMax() ?? AMPLE_OPEN_FILES, context.warn),
     bufferBytesMax: bufferMib === undefined ? PROXY_LIMITS.bufferBytesMax : bufferMib * MIB,
     pauseMsMax: maxPauseSeconds === undefined ? PROXY_LIMITS.pauseMsMax : maxPauseSeconds * 1_000,
+    routing: settings.routing !== "no",
+    orderedPipelines: settings.orderedPipelines,
   };
 }
 

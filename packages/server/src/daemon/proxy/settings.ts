@@ -41,6 +41,13 @@ export interface ProxySettings {
   readonly bufferMib?: number;
   /** How long a command may wait for a node that can serve it, before it fails. */
   readonly maxPauseSeconds?: number;
+  /** With `no`, all commands go through one node, instead of straight to the shards' leaders. The default is `yes`. */
+  readonly routing?: "yes" | "no";
+  /**
+   * Replaces the cluster's `ordered-pipelines` for the proxy's clients. Their pipelined commands for different shards may
+   * then take effect in any order, which lets a shared connection use all shards at once.
+   */
+  readonly orderedPipelines?: "no" | "slot";
   readonly logLevel?: ProxyLogLevel;
 }
 
@@ -55,6 +62,8 @@ export const RANGES = {
 } as const;
 
 export const CLIENT_AUTH_CHOICES = ["no", "optional", "require"] as const;
+export const ROUTING_CHOICES = ["yes", "no"] as const;
+export const ORDER_CHOICES = ["no", "slot"] as const;
 
 interface Rule {
   readonly expected: string;
@@ -104,6 +113,8 @@ const RULES: Readonly<Record<ProxySettingName, Rule>> = {
   maxClients: integer(RANGES.maxClients),
   bufferMib: integer(RANGES.bufferMib),
   maxPauseSeconds: integer(RANGES.maxPauseSeconds),
+  routing: choice(ROUTING_CHOICES),
+  orderedPipelines: choice(ORDER_CHOICES),
   logLevel: choice(LOG_LEVELS),
 };
 

@@ -57,6 +57,7 @@ export const PROXY: readonly MetricDefinition<ProxyScrape>[] = [
     ({ status }) => status.cancellations,
   ),
   gauge("sherd_proxy_sessions", "Sessions that the proxy has open in the cluster.", ({ status }) => status.sessions),
+  gauge("sherd_proxy_lanes", "Connections to the shards' leaders that clients share.", ({ status }) => status.lanes),
   gauge(
     "sherd_proxy_buffered_bytes",
     "Commands and replies in the proxy's memory.",
@@ -74,6 +75,17 @@ export const PROXY: readonly MetricDefinition<ProxyScrape>[] = [
     ({ counts, rejectedByPorts }) => counts.rejectedConnections + rejectedByPorts,
   ),
   count("commands", "commands", "Commands that clients have sent."),
+  count("lane_commands", "laneCommands", "Commands that got their replies on a lane."),
+  count(
+    "lane_fallbacks",
+    "laneFallbacks",
+    "Requests that got no result on a lane, and were sent over their client's own connection.",
+  ),
+  count(
+    "ordered_commands",
+    "orderedCommands",
+    "Commands for one shard that took the slow path across shards because of `ordered-pipelines yes`.",
+  ),
   count("rounds", "rounds", "Numbered requests, each of which carries one or more commands."),
   count("repeats", "repeats", "Requests that were sent again after a failure."),
   count("hedges", "hedges", "Requests that had no reply in time, and were also sent through another node."),

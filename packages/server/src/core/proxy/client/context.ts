@@ -1,5 +1,7 @@
 import type { RateLimitedLog } from "../../base/index.ts";
-import type { ProxyCounts, ProxyEnv, ProxyLimits } from "../options.ts";
+import type { ScriptRoutes } from "../../service/dispatch/scripts/index.ts";
+import type { Lanes } from "../lanes/index.ts";
+import type { ProxyCounts, ProxyEnv, ProxyLimits, ProxyOptions } from "../options.ts";
 import type { WriteOrder } from "../order/index.ts";
 import type { Cancellations, Sites } from "../sites/index.ts";
 import type { HedgeBudget } from "./hedge-budget.ts";
@@ -30,7 +32,13 @@ export interface Shared {
   readonly order: WriteOrder;
   readonly cancellations: Cancellations;
   readonly hedges: HedgeBudget;
+  readonly lanes: Lanes;
+  /** What the lanes have shown about the shards that each script uses. */
+  readonly scripts: ScriptRoutes;
+  readonly clients: { readonly size: number };
   readonly requiresPassword: boolean;
+  readonly isRouting: boolean;
+  readonly orderedPipelines: ProxyOptions["orderedPipelines"];
   /** The clients that wait for time to pass. The next tick removes and resumes each. */
   readonly sleepers: Set<Waiter>;
   readonly handshakes: {

@@ -1,6 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { latin1Bytes } from "../../base/index.ts";
-import type { ConnectionState } from "../../execution/commands/index.ts";
+import type { ConnectionState, LaneState } from "../../execution/commands/index.ts";
+import type { ProxyOptions } from "../options.ts";
 import type { Sites, Target } from "../sites/index.ts";
 import { type Frame, isError, jsonOf } from "../wire/index.ts";
 
@@ -21,11 +22,19 @@ export class Greeting {
   /** The commands after these may fail, because a node of 0.8.0 does not know them. */
   readonly #requiredCount: number;
 
-  constructor({ token, via, login, state, hasWritten }: Identity) {
+  constructor({ token, via, login, state, hasWritten }: Identity, order: ProxyOptions["orderedPipelines"]) {
     const restore = (state?.restore ?? []).map((words) => encodeCommand(words.map(latin1Bytes)));
     this.commands = [via, ...(login === undefined ? [] : [login]), ...restore];
     this.#requiredCount = this.commands.length;
-    if (hasWritten) this.commands.push(encodeCommand(["SHERD.VIA", token, "WRITTEN"]));
+    const options = [...(hasWritten ? ["WRITTEN"] : []), ...(order === undefined ? [] : ["ORDER", order])];
+    if (this.commands.length > 1 || options.length > 0)
+      this.commands.push(encodeCommand(["SHERD.VIA", token, ...options]));
+  }
+
+  /** The last command is always SHERD.VIA, so its reply shows which user the new connection really has. */
+  laneStateIn(replies: readonly Frame[]): LaneState | undefined {
+    const last = replies[this.commands.length - 1];
+    return last && jsonOf<ConnectionState>(last)?.lane;
   }
 
   /** Returns the reply to the first SHERD.VIA, unless it is from a node that must not get the client's commands. */

@@ -5,7 +5,7 @@ const URGENT_HANDSHAKES_MAX = 48;
 const BACKGROUND_HANDSHAKES_MAX = 16;
 
 /** The handshakes of one priority. */
-interface Lane {
+interface Queue {
   free: number;
   readonly waiters: Set<Waiter>;
 }
@@ -15,31 +15,31 @@ interface Lane {
  * moment, and must neither overrun the next node nor delay the clients that are working.
  */
 export class Handshakes {
-  readonly #urgent: Lane = { free: URGENT_HANDSHAKES_MAX, waiters: new Set() };
-  readonly #background: Lane = { free: BACKGROUND_HANDSHAKES_MAX, waiters: new Set() };
+  readonly #urgent: Queue = { free: URGENT_HANDSHAKES_MAX, waiters: new Set() };
+  readonly #background: Queue = { free: BACKGROUND_HANDSHAKES_MAX, waiters: new Set() };
   #isWaking = false;
 
   *run(waiter: Waiter, handshake: () => Task): Task {
-    let lane = this.#laneOf(waiter);
+    let queue = this.#queueOf(waiter);
     try {
-      for (; lane.free === 0; lane = this.#laneOf(waiter)) {
-        lane.waiters.add(waiter);
+      for (; queue.free === 0; queue = this.#queueOf(waiter)) {
+        queue.waiters.add(waiter);
         yield;
       }
     } finally {
       this.#urgent.waiters.delete(waiter);
       this.#background.waiters.delete(waiter);
     }
-    lane.free -= 1;
+    queue.free -= 1;
     try {
       yield* handshake();
     } finally {
-      lane.free += 1;
+      queue.free += 1;
       this.#wake();
     }
   }
 
-  #laneOf({ isUrgent }: Waiter): Lane {
+  #queueOf({ isUrgent }: Waiter): Queue {
     return isUrgent ? this.#urgent : this.#background;
   }
 
@@ -47,9 +47,9 @@ export class Handshakes {
   #wake(): void {
     if (this.#isWaking) return;
     this.#isWaking = true;
-    for (const lane of [this.#urgent, this.#background]) {
-      for (const waiter of lane.waiters) {
-        if (lane.free === 0) break;
+    for (const queue of [this.#urgent, this.#background]) {
+      for (const waiter of queue.waiters) {
+        if (queue.free === 0) break;
         waiter.resume();
       }
     }

@@ -1,4 +1,4 @@
-import type { ConnectionState } from "../../execution/commands/index.ts";
+import type { ConnectionState, LaneState } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
 import { type Frame, isError, Link, type LinkHandler } from "../wire/index.ts";
 import type { Shared } from "./context.ts";
@@ -14,6 +14,7 @@ export class Hedge implements LinkHandler {
   readonly link: Link;
   /** The reply to the handshake's SHERD.VIA. Once it is defined, the request has been sent. */
   greeted: ConnectionState | undefined;
+  laneState: LaneState | undefined;
   /** The replies to the handshake, and after that those to the request. */
   replies: Frame[] = [];
   heldBytes = 0;
@@ -63,6 +64,7 @@ export class Hedge implements LinkHandler {
     if (state === undefined || state.wasClosed || this.#greeting.errorIn(replies) !== undefined)
       return this.#onEnd(false);
     this.greeted = state;
+    this.laneState = this.#greeting.laneStateIn(replies);
     if (exchange.options.isHandshake === true) return this.#onEnd(true);
     const prelude = exchange.options.prelude?.() ?? [];
     this.#preludeLeft = prelude.length;

@@ -32,10 +32,9 @@ export class Input {
   /** The backlog is `#chunks` from `#firstChunk` on. */
   #chunks: Uint8Array[] = [];
   #firstChunk = 0;
-  /** The commands that are parsed but not taken, with the next one last. */
+  /** The commands that are parsed but not taken are `#parsed` from `#firstParsed` on. */
   #parsed: Command[] = [];
-  /** The commands after those, in order, which were parsed only to find their keys. */
-  #ahead: Command[] = [];
+  #firstParsed = 0;
   /** The commands that have been parsed since `footprint`, while `addedFootprint` may follow. */
   #added: Command[] | undefined;
   /** The parser has met QUIT or a protocol error. */
@@ -65,17 +64,19 @@ export class Input {
     kept.bytes += chunk.length;
   }
 
-  /** Returns the next command without taking it, or undefined if it has not arrived completely. */
-  peek(): Command | undefined {
-    if (this.#parsed.length === 0 && this.#ahead.length > 0) this.#parsed = this.#ahead.splice(0).reverse();
-    const next = this.#parsed.length === 0 ? this.#parse() : undefined;
-    if (next !== undefined) this.#parsed.push(next);
-    return this.#parsed[this.#parsed.length - 1];
+  /**
+   * Returns a command without taking it, or undefined if it has not arrived completely. The caller must have seen the
+   * `skipped` ones before it, and none of them may change how the input is parsed.
+   */
+  peek(skipped = 0): Command | undefined {
+    const at = this.#firstParsed + skipped;
+    return at < this.#parsed.length ? this.#parsed[at] : this.#parse();
   }
 
   /** Takes the command that `peek` has returned. */
   take(): Command {
-    const command = this.#parsed.pop() as Command;
+    const command = this.#parsed[this.#firstParsed] as Command;
+    this.#firstParsed += 1;
     this.#parsedBytes -= command.bytes.length;
     this.takenBytes += command.bytes.length;
     this.taken.push(command);
@@ -85,13 +86,18 @@ export class Input {
 
   /** Returns commands that were taken and have not run. */
   putBack(commands: readonly Command[]): void {
-    this.#parsed.push(...[...commands].reverse());
+    this.#parsed = [...commands, ...this.#parsed.slice(this.#firstParsed)];
+    this.#firstParsed = 0;
     for (const { bytes } of commands) this.#parsedBytes += bytes.length;
   }
 
   /** The commands that were taken have completed, or will never run. */
   forgetTaken(): void {
     this.taken = [];
+    if (2 * this.#firstParsed >= this.#parsed.length) {
+      this.#parsed = this.#parsed.slice(this.#firstParsed);
+      this.#firstParsed = 0;
+    }
     this.#added = undefined;
     this.takenBytes = 0;
     this.isPinned = false;
@@ -117,7 +123,7 @@ export class Input {
     if (this.parser.unauthenticated) return undefined;
     this.#parseAhead();
     this.#added = [];
-    return footprintOf([...this.taken, ...this.#parsed, ...this.#ahead]);
+    return footprintOf([...this.taken, ...this.#parsed.slice(this.#firstParsed)]);
   }
 
   /** Like `footprint`, but it may leave out what either method has returned before. */
@@ -128,11 +134,7 @@ export class Input {
   }
 
   #parseAhead(): void {
-    while (!this.#hasEnded && this.#parsedBytes <= LOOK_AHEAD_BYTES_MAX) {
-      const next = this.#parse();
-      if (next === undefined) return;
-      this.#ahead.push(next);
-    }
+    while (!this.#hasEnded && this.#parsedBytes <= LOOK_AHEAD_BYTES_MAX) if (this.#parse() === undefined) return;
   }
 
   clear(): void {
@@ -140,7 +142,6 @@ export class Input {
     this.#chunks = [];
     this.#firstChunk = 0;
     this.#parsed = [];
-    this.#ahead = [];
     this.#unparsedBytes = 0;
     this.#parsedBytes = 0;
     this.#beforeLogin = undefined;
@@ -159,6 +160,7 @@ export class Input {
     this.#parsedBytes += command.bytes.length;
     this.#hasEnded ||= command.kind === "last";
     this.#added?.push(command);
+    this.#parsed.push(command);
     return command;
   }
 

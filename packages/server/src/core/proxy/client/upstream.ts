@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { coverageProbe, latin1Bytes } from "../../base/index.ts";
-import type { ConnectionState } from "../../execution/commands/index.ts";
+import type { ConnectionState, LaneState } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
 import {
   addressText,
@@ -10,6 +10,7 @@ import {
   Link,
   type LinkHandler,
   lineOf,
+  newToken,
   startsWith,
 } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
@@ -50,6 +51,9 @@ export class Upstream implements LinkHandler, Watched {
   /** The node to which `link` leads. */
   target: Target | undefined;
   greeted: ConnectionState | undefined;
+  /** Unlike `state`, this comes from the current connection, which may have lost the client's user. */
+  laneState: LaneState | undefined;
+  earlierSilenceMs = 0;
   hasWritten = false;
   /** The first key that the client watches. */
   watchedKey: Uint8Array | undefined;
@@ -75,7 +79,7 @@ export class Upstream implements LinkHandler, Watched {
     this.#shared = shared;
     this.#owner = owner;
     this.pause = new Pause(shared, owner);
-    this.token = Array.from({ length: 3 }, () => shared.env.random32().toString(36).padStart(7, "0")).join("");
+    this.token = newToken(shared.env);
     const options = [
       ...(TCP_ADDRESS.test(address) ? ["ADDRESS", address] : []),
       ...(shared.requiresPassword ? ["PASSWORD"] : []),
@@ -110,8 +114,9 @@ export class Upstream implements LinkHandler, Watched {
   }
 
   get #hasCurrentTarget(): boolean {
-    const { target, detour } = this.#shared.sites;
-    return this.target === target || (detour !== undefined && this.target === detour && !this.isPinned);
+    const { target, detour, overflow } = this.#shared.sites;
+    if (this.target === target || overflow.use(this.target) !== undefined) return true;
+    return detour !== undefined && this.target === detour && !this.isPinned;
   }
 
   /** Waits until commands can be sent. Returns false after the longest pause, at `untilMs`, or if the state is lost. */
@@ -148,6 +153,7 @@ export class Upstream implements LinkHandler, Watched {
       this.#watchdog?.end();
       this.#watchdog = undefined;
       this.#exchange = undefined;
+      this.earlierSilenceMs = 0;
     }
     if (exchange.isComplete && options !== HANDSHAKE) this.#timeouts = 0;
     return exchange;
@@ -167,6 +173,7 @@ export class Upstream implements LinkHandler, Watched {
 
   adopt(state: ConnectionState): void {
     this.state = state;
+    this.laneState = state.lane;
     this.#owner.onState(state);
   }
 
@@ -216,6 +223,7 @@ export class Upstream implements LinkHandler, Watched {
     link?.close();
     this.link = undefined;
     this.greeted = undefined;
+    this.laneState = undefined;
     this.#isReady = false;
     if (!wasReady || state === undefined) return;
     this.isWatchLost = this.watchedKey !== undefined;
@@ -228,17 +236,18 @@ export class Upstream implements LinkHandler, Watched {
 
   /** A node that is not the expected one must not get any command, so the handshake is never pipelined with them. */
   *#open(): Task {
-    const { sites } = this.#shared;
-    const dialed = this.isPinned ? sites.target : sites.route;
-    if (dialed === undefined || this.#isUnusable) return;
-    const greeting = new Greeting(this);
+    const { sites, orderedPipelines } = this.#shared;
+    const preferred = this.isPinned ? sites.target : sites.route;
+    if (preferred === undefined || this.#isUnusable) return;
+    const dialed = sites.overflow.homeInsteadOf(preferred);
+    const greeting = new Greeting(this, orderedPipelines);
     this.link = new Link(dialed.site.network, dialed.address, this);
     this.target = dialed;
     for (const command of greeting.commands) this.send(command);
     const { replies } = yield* this.exchange(greeting.commands.length, HANDSHAKE);
     const { target } = this;
     const state = greeting.stateIn(replies, target, sites);
-    if (state === undefined) return replies[0] && this.#onRefused(replies[0]);
+    if (state === undefined) return replies[0] && this.#onRefused(replies[0], target);
     if (state.nodeId !== target.nodeId && target === sites.target) target.site.choice.markBalanced();
     if (state.wasClosed) this.#owner.dismiss("the node has closed it, as for CLIENT KILL or a timeout");
     const error = greeting.errorIn(replies);
@@ -249,29 +258,32 @@ export class Upstream implements LinkHandler, Watched {
     this.greeted = state;
     if (this.state === undefined) this.adopt(state);
     else coverageProbe("proxy: connection restored");
+    this.laneState = greeting.laneStateIn(replies);
     this.#isReady = true;
     this.needsConnection = false;
     // With BCAST, the client may have cached values of other connections during the gap.
     this.#clearCache();
   }
 
-  /** A new client is refused as the node has refused it. One that has a state keeps trying. */
-  #onRefused(reply: Frame): void {
-    const { log, env } = this.#shared;
+  /** A new client is refused if all nodes are full. One that has a state keeps trying. */
+  #onRefused(reply: Frame, target: Target): void {
+    const { log, env, sites } = this.#shared;
     if (isError(reply))
       log.log(env.monotonicMs(), "warn", "refused", "a node refuses connections", { error: lineOf(reply) });
-    if (this.state !== undefined || !startsWith(reply, "-ERR max number of clients")) return;
+    if (!startsWith(reply, "-ERR max number of clients") || sites.overflow.onFull(target) || this.state !== undefined)
+      return;
     this.#owner.output.push(reply);
-    this.abandon("the node has too many clients");
+    this.abandon("all nodes have too many clients");
   }
 
   // --- Events of the watchdog
 
-  onHedgeWon({ link, target, greeted, replies }: Hedge): void {
+  onHedgeWon({ link, target, greeted, laneState, replies }: Hedge): void {
     this.link?.close();
     this.link = link;
     this.target = target;
     this.greeted = greeted;
+    this.laneState = laneState;
     link.handler = this;
     this.#exchange?.restartWith(replies);
     for (const reply of replies) this.onFrame(reply);

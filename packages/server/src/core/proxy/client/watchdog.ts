@@ -27,6 +27,8 @@ export interface Watched extends Identity {
   /** The reply to the SHERD.VIA with which `link` was opened. */
   readonly greeted: ConnectionState | undefined;
   readonly pause: Pause;
+  /** For how long the node had already left the request without a reply on a lane. */
+  readonly earlierSilenceMs: number;
   readonly isPinned: boolean;
   /** The size of the commands that a hedge may have to send. */
   readonly jobBytes: number;
@@ -70,13 +72,14 @@ export class Watchdog {
     if (exchange.isComplete || link === undefined || target === undefined) return this.#client.resume();
     if (silence?.activity !== link.activity || link.isPaused) {
       this.#silence = new Silence(link.activity, this.#client.isBlocked, this.#earlierTimeouts);
+      if (silence === undefined && this.#hedges === 0) this.#silence.ms = this.#upstream.earlierSilenceMs;
       return;
     }
     silence.ms += elapsedMs;
     if (silence.isPastDeadline(exchange.options.isHandshake === true ? HANDSHAKE_MS_MAX : UNCONFIRMED_MS_MAX))
       return this.#upstream.onDeadline(silence.ms, this.#client.isBlocked && !silence.isLost);
     if (greeted !== undefined && this.#shouldWaitElsewhere(target)) return this.#upstream.onDeadline(silence.ms, true);
-    if (greeted !== undefined && silence.takeCheck()) target.site.choice.current?.check(greeted, silence);
+    if (greeted !== undefined && silence.takeCheck()) this.#shared.sites.probeOf(target)?.check(greeted, silence);
     if (silence.ms >= SLOW_MS && this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
   }
 
@@ -129,7 +132,7 @@ export class Watchdog {
     counts.hedges += 1;
     this.#hedges += 1;
     this.#backOffMs = dueMs * 2 ** this.#hedges;
-    const greeting = new Greeting(this.#upstream);
+    const greeting = new Greeting(this.#upstream, this.#shared.orderedPipelines);
     this.hedge = new Hedge(this.#shared, target, greeting, this.#exchange, (hasWon) => this.#onHedgeEnd(hasWon));
   }
 

@@ -38,6 +38,11 @@ const isRefusal = (reply: Frame | undefined): boolean =>
  */
 export type Verdict = "final" | "repeat" | "unknown";
 
+/** A client's home or a lane. */
+export interface Sink {
+  send(bytes: Uint8Array): void;
+}
+
 /**
  * How a request is protected against running twice. A read needs no protection. One that is `cancellable` is never
  * repeated either, and has a number only so that it cannot run late.
@@ -87,7 +92,7 @@ export class Attempts {
 
   /** A shard runs a numbered request once, however long it takes, but a read each time. */
   get hedging(): ExchangeOptions["hedging"] {
-    if (!this.#isRepeatable) return undefined;
+    if (!this.isRepeatable) return undefined;
     return this.isNumbered || this.#commands.length === 0 ? "cheap" : "costly";
   }
 
@@ -95,7 +100,7 @@ export class Attempts {
     return this.#protection === "numbered" || this.#protection === "cancellable";
   }
 
-  get #isRepeatable(): boolean {
+  get isRepeatable(): boolean {
     return this.#protection === "numbered" || this.#protection === "read";
   }
 
@@ -146,7 +151,7 @@ export class Attempts {
   }
 
   /** Sends the command that makes the request run, which is its only command or EXEC. */
-  send(bytes: Uint8Array, wordCount: number): void {
+  send(to: Sink, bytes: Uint8Array, wordCount: number): void {
     const { upstream, shared } = this.#caller;
     const session = this.#session;
     this.#isInFlight = true;
@@ -154,7 +159,7 @@ export class Attempts {
       this.#caller.mustFinish = true;
       upstream.hasWritten ||= this.#commands.some(({ changesData }) => changesData);
     }
-    if (session === undefined) return upstream.send(bytes);
+    if (session === undefined) return to.send(bytes);
     assert(session.owner === this, "only its owner numbers a request in a session");
     // The shard may have stored a refusal under the last number.
     if (!this.isInDoubt) {
@@ -164,16 +169,16 @@ export class Attempts {
     // The number also acknowledges all lower ones, whose attempts can then no longer run.
     const [id, number] = [session.id, `${session.sequence}`];
     const numberBulk = `$${number.length}\r\n${number}\r\n`;
-    upstream.send(
+    to.send(
       latin1Bytes(
         `*${wordCount + ONCE_WORDS}\r\n$10\r\nSHERD.ONCE\r\n$${id.length}\r\n${id}\r\n${numberBulk}${numberBulk}`,
       ),
     );
-    upstream.send(bytes.subarray(bytes.indexOf(LF) + 1));
+    to.send(bytes.subarray(bytes.indexOf(LF) + 1));
   }
 
   /** Call this first when the exchange has ended. `at` is the place of the reply to the command passed to `send`. */
-  onExchangeEnd({ otherAttempts }: Exchange, at: number): void {
+  onExchangeEnd(at: number, otherAttempts: Exchange["otherAttempts"] = []): void {
     this.#isInFlight = false;
     for (const replies of otherAttempts) this.isInDoubt ||= this.isNumbered && !isRefusal(replies[at]);
   }
@@ -188,7 +193,7 @@ export class Attempts {
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") {
       this.isInDoubt = this.#protection !== "read";
-      if (this.#isRepeatable) return this.#repeat(undefined);
+      if (this.isRepeatable) return this.#repeat(undefined);
       if (this.#sessionRefusal !== undefined)
         return this.#unknown(`it cannot be repeated, because its session was refused with ${this.#sessionRefusal}`);
       if (reply !== undefined && this.isNumbered) return this.#unknown(`the node replies ${lineOf(reply)}`);

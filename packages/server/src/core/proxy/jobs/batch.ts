@@ -8,10 +8,6 @@ export const BATCH_COMMANDS_MAX = 1_024;
 /** A larger command is sent alone. */
 export const BATCH_BYTES_MAX: number = 1024 * 1024;
 
-/** A shard stores a round's replies, so after a lookup's reply of this size, lookups stay out of rounds for a while. */
-const SMALL_REPLY_BYTES_MAX = 16 * 1024;
-const JOBS_AFTER_LARGE_REPLY = 64;
-
 /** Adds the commands that have arrived to `batch`, as long as they are accepted and fit. */
 export function gather(
   { input }: Caller,
@@ -33,8 +29,8 @@ export function gather(
 
 /** Gives the client a command's final reply. */
 export function deliver(caller: Caller, command: Command, reply: Frame): void {
-  if (command.kind === "lookup" && reply.length > SMALL_REPLY_BYTES_MAX)
-    caller.jobsWithoutLookups = JOBS_AFTER_LARGE_REPLY;
+  if (command.kind === "lookup") caller.costs.onLookupReply(reply.length);
+  else if (command.isAdministrative) caller.shared.sites.active?.onAdministration();
   caller.shared.counts.commands += 1;
   caller.output.reply(command.reply ?? reply);
 }

@@ -1,11 +1,13 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, latin1, latin1Bytes } from "../../base/index.ts";
-import type { CommandSpec } from "../../execution/commands/index.ts";
+import { type CommandSpec, mayBeLong } from "../../execution/commands/index.ts";
 import type { Task } from "../client/index.ts";
 import { bulkOf, Command, elementsOf, type Frame, isError, isNil, isRetryable } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
-import { Part, runParts } from "./round.ts";
+import { Part } from "./part.ts";
+import { runParts } from "./round.ts";
+import { NO_SHARD, shardOf } from "./shards.ts";
 
 const NIL_BY_PROTOCOL = { 2: latin1Bytes("*-1\r\n"), 3: latin1Bytes("_\r\n") } as const;
 /** A wait that has lasted this long was not refused, so a failure after it begins a new pause. */
@@ -26,6 +28,8 @@ class BlockingJob {
   #attempt: Command | undefined;
   /** There was nothing to take at some time since the command arrived, so null would be a correct reply. */
   #hasFoundNothing = false;
+  /** The home holds an element for this client until it sees the attempt. */
+  #hasWaited = false;
 
   constructor(caller: Caller, command: Command) {
     this.#caller = caller;
@@ -56,7 +60,8 @@ class BlockingJob {
 
   *#take(attempt: Command): Task<Frame | undefined> {
     const caller = this.#caller;
-    const part = new Part(caller, [attempt]);
+    const staysHome = this.#hasWaited || !attempt.mayWrite || mayBeLong(this.#spec, attempt.args);
+    const part = new Part(caller, staysHome ? NO_SHARD : shardOf(caller, attempt)).add(attempt);
     // A repetition may be the attempt that pops. That is right while the client is there to get the element.
     yield* runParts(
       caller,
@@ -75,6 +80,7 @@ class BlockingJob {
     const caller = this.#caller;
     const { upstream, shared } = caller;
     const mayTimeOut = this.#hasFoundNothing;
+    this.#hasWaited = true;
     caller.isBlocked = true;
     const isConnected = upstream.isCurrent || (yield* upstream.connect(mayTimeOut ? this.#untilMs : undefined));
     caller.isBlocked = false;

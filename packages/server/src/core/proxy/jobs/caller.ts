@@ -1,4 +1,4 @@
-import type { Input, Output, PendingWrites, Shared, Upstream } from "../client/index.ts";
+import type { Input, LaneAccess, Output, PendingWrites, RoundCosts, Shared, Upstream } from "../client/index.ts";
 
 /** The client for which a job runs. */
 export interface Caller {
@@ -7,6 +7,8 @@ export interface Caller {
   readonly output: Output;
   readonly upstream: Upstream;
   readonly writes: PendingWrites;
+  readonly lanes: LaneAccess;
+  readonly costs: RoundCosts;
   /** No more input will come: the client has closed its side (`ended`), or the proxy is stopping (`draining`). */
   readonly ending: "ended" | "draining" | undefined;
   /** The job has sent a write whose reply the client lacks. Closing the client now could make it send the write again. */
@@ -15,8 +17,8 @@ export interface Caller {
   isBlocked: boolean;
   /** The last blocking command has found an element, so the next one probably will too. */
   isBusyWorker: boolean;
-  /** For this many jobs, lookups do not join rounds, because their replies have been large. */
-  jobsWithoutLookups: number;
+  /** The recent share of the commands and transactions in the client's rounds that use several shards. */
+  crossShardShare: number;
   /** The job has answered all input. It must yield the result, and is resumed when there is more. */
   awaitInput(): void;
   /** Starts no further job, and closes the socket after the replies. */

@@ -5,7 +5,7 @@ import type { Task } from "../client/index.ts";
 import { bulkOf, type Command, elementsOf, errorFrame, isError } from "../wire/index.ts";
 import { BATCH_COMMANDS_MAX, deliver, gather } from "./batch.ts";
 import type { Caller } from "./caller.ts";
-import { runRound } from "./round.ts";
+import { runAlone } from "./round.ts";
 
 const LIST = encodeCommand(["FT._LIST"]);
 const EXISTS = errorFrame(INDEX_EXISTS);
@@ -29,7 +29,7 @@ export function* runCreations(caller: Caller, first: Command): Task {
     else {
       // Later commands must not be answered from a read that is older than this write.
       existing.clear();
-      yield* runRound(caller, [command]);
+      yield* runAlone(caller, command);
     }
   }
 }

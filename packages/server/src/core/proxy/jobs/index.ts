@@ -2,6 +2,8 @@
  * jobs: sends a client's commands, and repeats them until they have final replies. A *job* is the commands that are sent
  * together: a batch of reads, a round of writes, a transaction, a blocking command, or changes of the connection's state.
  *
+ * `RoundPlan` divides a round into parts. A part or a batch of lookups makes its first attempt on lanes if it can.
+ *
  * Invariants
  * - A job gives each of its commands exactly one reply, in order, unless the client is disconnected.
  * - Only `Attempts` decides whether a request that may write is repeated.

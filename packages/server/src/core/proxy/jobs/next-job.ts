@@ -1,11 +1,12 @@
 import type { Task } from "../client/index.ts";
 import type { Command, CommandKind } from "../wire/index.ts";
-import { BATCH_COMMANDS_MAX, deliver, gather, ROUND_COMMANDS_MAX } from "./batch.ts";
+import { BATCH_COMMANDS_MAX, deliver, gather } from "./batch.ts";
 import { runBlocking } from "./blocking.ts";
 import type { Caller } from "./caller.ts";
 import { runCreations } from "./create-index.ts";
 import { runReads } from "./reads.ts";
-import { runRound } from "./round.ts";
+import { runAlone, runRound } from "./round.ts";
+import { RoundPlan } from "./round-plan.ts";
 import { runSettings, runSubscriptions } from "./settings.ts";
 import { runSync } from "./sync.ts";
 import { runTransaction } from "./transaction.ts";
@@ -14,10 +15,7 @@ import { runTransaction } from "./transaction.ts";
 const WHILE_SUBSCRIBED: ReadonlySet<CommandKind> = new Set(["subscription", "setting", "last"]);
 
 const isRead = ({ kind }: Command): boolean => kind === "read" || kind === "lookup";
-const isWrite = ({ kind }: Command): boolean => kind === "write" || kind === "script";
-const isLookup = ({ kind }: Command): boolean => kind === "lookup";
 const isPublish = ({ kind }: Command): boolean => kind === "publish";
-const mayJoinRound = (command: Command): boolean => isWrite(command) || isLookup(command);
 
 /** A proxy that is stopping would close the client between this WATCH and its EXEC. */
 const startsTooLate = ({ ending }: Caller, { spec }: Command): boolean =>
@@ -28,27 +26,28 @@ const withReads = (caller: Caller, batch: Command[]): Command[] =>
 
 /** Takes the client's next commands, and runs them. At least one must have arrived. */
 export function* runNextJob(caller: Caller): Task {
-  const { state } = caller.upstream;
-  const first = caller.input.take();
+  const { input, upstream } = caller;
+  const isSubscribed = upstream.state?.isSubscribed === true && upstream.state.resp === 2;
+  const plan = isSubscribed ? undefined : new RoundPlan(caller);
+  if (plan?.hasOnlyLookups === false) return yield* runRound(caller, plan);
+  if (input.taken.length > 0) return yield* runReads(caller, withReads(caller, [...input.taken]));
+  const first = input.take();
   if (startsTooLate(caller, first)) return caller.close();
-  if (caller.jobsWithoutLookups > 0) caller.jobsWithoutLookups -= 1;
-  if (state?.isSubscribed === true && state.resp === 2 && !WHILE_SUBSCRIBED.has(first.kind))
-    return yield* runReads(caller, [first]);
+  if (isSubscribed && !WHILE_SUBSCRIBED.has(first.kind)) return yield* runReads(caller, [first]);
   switch (first.kind) {
     case "lookup":
-    case "write":
-    case "script":
-      return yield* runLookupsOrRound(caller, first);
     case "read":
       return yield* runReads(caller, withReads(caller, [first]));
     case "wait":
       return yield* runReads(caller, [first]);
     case "publish":
       return yield* runReads(caller, gather(caller, [first], BATCH_COMMANDS_MAX, isPublish));
+    case "write":
+    case "script":
     case "longWrite":
     case "allShards":
     case "unrepeatable":
-      return yield* runRound(caller, [first]);
+      return yield* runAlone(caller, first);
     case "createIndex":
       return yield* runCreations(caller, first);
     case "blocking":
@@ -65,13 +64,4 @@ export function* runNextJob(caller: Caller): Task {
       deliver(caller, first, first.reply as Uint8Array);
       return caller.close();
   }
-}
-
-/** Lookups join the writes around them, which saves a round trip at every change between the two. */
-function runLookupsOrRound(caller: Caller, first: Command): Task {
-  // A stored reply may be older than the node's tracking of its keys, so a client that caches must not get one.
-  const lookupsJoin = caller.jobsWithoutLookups === 0 && caller.upstream.state?.isTracking !== true;
-  const batch = [first];
-  if (lookupsJoin || isWrite(first)) gather(caller, batch, ROUND_COMMANDS_MAX, lookupsJoin ? mayJoinRound : isWrite);
-  return batch.some(isWrite) ? runRound(caller, batch) : runReads(caller, withReads(caller, batch));
 }

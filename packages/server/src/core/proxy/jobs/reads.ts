@@ -3,12 +3,18 @@ import type { Task } from "../client/index.ts";
 import { type Command, errorKindOf, type Frame, isError, isRetryable } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
+import { readOnLanes } from "./lane-attempts.ts";
 
 /**
  * Sends commands that are safe to repeat, and passes their replies on as they arrive. After a failure, all commands from
  * the failed one on are repeated, so that none reads older data than an earlier one.
  */
 export function* runReads(caller: Caller, commands: readonly Command[]): Task {
+  const done = yield* readOnLanes(caller, commands);
+  if (done < commands.length) yield* readAtHome(caller, done === 0 ? commands : commands.slice(done));
+}
+
+function* readAtHome(caller: Caller, commands: readonly Command[]): Task {
   const { upstream, shared } = caller;
   const isWait = commands[0]?.kind === "wait";
   const hedging = isWait ? undefined : commands.every(({ kind }) => kind === "lookup") ? "cheap" : "costly";
@@ -26,6 +32,12 @@ export function* runReads(caller: Caller, commands: readonly Command[]): Task {
     }
   };
   while (upstream.isCurrent || (yield* upstream.connect())) {
+    const writtenShards = isWait ? caller.lanes.takeWrittenShards() : undefined;
+    if (writtenShards !== undefined) {
+      upstream.send(writtenShards);
+      yield* upstream.exchange(1, { hedging: "cheap" });
+      continue;
+    }
     failure = undefined;
     for (let at = done; at < commands.length; at += 1) upstream.send((commands[at] as Command).bytes);
     caller.isBlocked = isWait;

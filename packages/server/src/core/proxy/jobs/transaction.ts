@@ -14,9 +14,9 @@ import { Attempts, type Verdict } from "./attempts.ts";
 import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
-const GUARD = encodeCommand(["SHERD.ROUND", "GUARD"]);
-const OK = latin1Bytes("+OK\r\n");
-const QUEUED = latin1Bytes("+QUEUED\r\n");
+export const GUARD: Uint8Array = encodeCommand(["SHERD.ROUND", "GUARD"]);
+export const OK: Frame = latin1Bytes("+OK\r\n");
+export const QUEUED: Frame = latin1Bytes("+QUEUED\r\n");
 const ABORTED = latin1Bytes("-EXECABORT Transaction discarded because of previous errors.\r\n");
 
 const nameOf = (command: Command | undefined): string | undefined => command?.spec?.name;
@@ -25,7 +25,7 @@ const interrupts = (command: Command): boolean => command.kind === "last" || nam
 const changesState = ({ kind }: Command): boolean => kind === "setting" || kind === "subscription";
 
 /**
- * A client's own transaction, from MULTI to EXEC. Its commands go to the node as they arrive, so the client gets the
+ * A client's transaction that cannot join a round. Its commands go to the node as they arrive, so the client gets the
  * node's errors when it would from Redis. They are also kept, to queue them again on another connection.
  */
 class Transaction {
@@ -110,7 +110,7 @@ class Transaction {
     const fresh = batch[0] === this.#multi ? batch.slice(1) : batch;
     for (const bytes of opening) upstream.send(bytes);
     for (const command of fresh) {
-      if (isExec && command === last) attempts.send(last.bytes, last.args.length + 1);
+      if (isExec && command === last) attempts.send(upstream, last.bytes, last.args.length + 1);
       else upstream.send(command.bytes);
     }
     const count = opening.length + fresh.length;
@@ -119,13 +119,14 @@ class Transaction {
       hedging: attempts.hedging,
       prelude: opening.length === 0 ? () => this.#opening() : undefined,
     });
-    attempts.onExchangeEnd(exchange, count - 1);
+    attempts.onExchangeEnd(count - 1, exchange.otherAttempts);
     const { replies } = exchange;
     const reply = exchange.isComplete ? replies.at(-1) : undefined;
     this.#link = isExec ? undefined : upstream.link;
     if (isExec) {
       // The node has forgotten the watched keys, so a repetition must not commit.
       upstream.isWatchLost = upstream.watchedKey !== undefined;
+      if (all.some(({ isAdministrative }) => isAdministrative)) shared.sites.active?.onAdministration();
       const verdict = attempts.judge(reply, replies);
       if (verdict === "unknown") yield* attempts.fence();
       if (verdict !== "final") return verdict;

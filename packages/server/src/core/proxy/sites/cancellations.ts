@@ -14,7 +14,8 @@ import {
 } from "../wire/index.ts";
 import type { Session } from "./session-pool.ts";
 import { SideRequest } from "./side-request.ts";
-import type { Sites, Target } from "./sites.ts";
+import type { Sites } from "./sites.ts";
+import type { Target } from "./target.ts";
 
 /** With this many writes to cancel, no further write starts. A shard has no more sessions than this. */
 const PENDING_MAX = 50_000;

@@ -16,16 +16,19 @@ const SPARE_KEPT_MS = 1_000;
 const SEARCH_AFTER_MS = PATIENCE_MS / 2;
 /** A search waits this long for all answers, before it chooses among the first. */
 const COLLECT_MS = 40;
+/** The first choice among several shards' nodes waits longer, because the seeds would otherwise get all proxies. */
+const FIRST_COLLECT_MS = 500;
 /** An address that has failed is tried again after this time. */
 const REDIAL_MS = 100;
 /** A connection to a host that was unreachable may never open, so it is replaced after this time. */
-const SILENT_REDIAL_MS = 3_000;
+export const SILENT_REDIAL_MS = 3_000;
 
 /** How good a node is for clients. */
 const Rank = { unusable: 0, notServing: 1, limited: 2, healthy: 3 } as const;
 
 export interface ChoiceOwner {
   readonly addresses: ReadonlyMap<string, Address>;
+  readonly hasSeveralShards: boolean;
   openProbe(address: Address, earlierFailure?: string): Probe;
   /** Whether the node belongs to the site's cluster. */
   accepts(view: NodeView): boolean;
@@ -140,6 +143,8 @@ export class NodeChoice {
     const probes = [...this.candidates.values()];
     const isComplete = probes.every(({ view, failure }) => view !== undefined || failure !== undefined);
     if (!isComplete && this.#searchedMs < COLLECT_MS) return;
+    const expectsMore = (!isComplete && this.#owner.hasSeveralShards) || probes.some(({ isLoggingIn }) => isLoggingIn);
+    if (this.current === undefined && expectsMore && this.#searchedMs < FIRST_COLLECT_MS) return;
     if (this.#awaitsSameNode) return;
     const best = this.#bestOf(probes);
     if (best !== undefined && this.#rankOf(best) > rank && !this.#waitsRatherThanUse(best))
@@ -204,8 +209,8 @@ export class NodeChoice {
 
   /**
    * Among nodes of one rank, it prefers in this order: the node in use, one that the proxy has not just left, the spare
-   * node, and one that leads a shard and so forwards less. The rest is random, so that many proxies spread over a large
-   * cluster.
+   * node, one with room for connections, and one with replicas. With one shard it prefers the leader, which forwards
+   * nothing. The rest is random, so that many proxies spread over a large cluster.
    */
   #bestOf(probes: readonly Probe[]): Probe | undefined {
     const scoreOf = (probe: Probe): number => {
@@ -214,7 +219,9 @@ export class NodeChoice {
         name === this.current?.name,
         name !== this.#left,
         name === this.#spare,
-        (view?.shardsLed ?? 0) > 0,
+        (view?.room ?? "ample") === "ample",
+        view?.hasReplicas !== false,
+        (view?.shardsLed ?? 0) > 0 && !(this.#owner.hasSeveralShards && view?.lanes !== undefined),
       ];
       return merits.reduce((score, merit) => 2 * score + Number(merit), this.#rankOf(probe));
     };

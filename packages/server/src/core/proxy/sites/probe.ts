@@ -13,7 +13,7 @@ import {
 } from "../wire/index.ts";
 
 const PROBE_MS = 250;
-/** The interval while there are connections to ask about. */
+/** The interval while there are connections to ask about, or the view may be outdated. */
 const CHECKING_PROBE_MS = 40;
 /** A view of the largest cluster is far smaller. */
 const REPLY_BYTES_MAX = 4 * 1024 * 1024;
@@ -34,9 +34,11 @@ export interface ConnectionCheck {
 export interface ProbeOwner {
   /** The version of the map whose topology is known, or -1. */
   readonly knownVersion: number;
+  /** It rises whenever the earlier views are known to be outdated. */
+  readonly epoch: number;
   onView(probe: Probe, view: NodeView): void;
-  onFailure(probe: Probe): void;
-  onLoginRefused(login: Uint8Array, error: string): void;
+  onFailure?(probe: Probe): void;
+  onLoginRefused?(login: Uint8Array, error: string): void;
 }
 
 /** A connection on which the proxy asks one node for its view, four times a second. */
@@ -61,6 +63,10 @@ export class Probe implements LinkHandler {
   /** The checks for the next questions, by connection, and those of the question in flight. */
   readonly #checks: Map<string, ConnectionCheck> = new Map();
   #askedChecks: ConnectionCheck[] = [];
+  /** The owner's epochs when the last question, and the last answered one, were sent. */
+  #askedEpoch = -1;
+  #viewEpoch = -1;
+  #isHurried = false;
 
   constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner, earlierFailure?: string) {
     this.earlierFailure = earlierFailure;
@@ -76,7 +82,22 @@ export class Probe implements LinkHandler {
     if (this.#awaited === undefined) this.idleMs += elapsedMs;
     else this.silentMs += elapsedMs;
     if (this.#link.bufferedBytes > REPLY_BYTES_MAX) this.onClose("malformed");
-    if (this.idleMs >= (this.#checks.size > 0 ? CHECKING_PROBE_MS : PROBE_MS)) this.ask();
+    const isUrgent = this.#checks.size > 0 || this.#isHurried || !this.isFresh;
+    if (this.idleMs >= (isUrgent ? CHECKING_PROBE_MS : PROBE_MS)) this.ask();
+  }
+
+  /** The view shows the effects of all administrative commands that the proxy has passed on to this node. */
+  get isFresh(): boolean {
+    return this.#viewEpoch === this.#owner.epoch;
+  }
+
+  get isLoggingIn(): boolean {
+    return this.login !== undefined && this.#awaited !== undefined;
+  }
+
+  /** Asks the next question soon. */
+  hurry(): void {
+    this.#isHurried = true;
   }
 
   /** Asks soon whether the node works on a command of the connection. There is no answer if this node cannot tell. */
@@ -103,6 +124,8 @@ export class Probe implements LinkHandler {
     if (this.#awaited !== undefined || this.failure !== undefined) return;
     this.#awaited = login === undefined ? "view" : "login";
     this.idleMs = 0;
+    this.#askedEpoch = this.#owner.epoch;
+    this.#isHurried = false;
     if (login !== undefined) {
       this.login = login;
       this.#link.add(login);
@@ -122,7 +145,7 @@ export class Probe implements LinkHandler {
     if (this.#awaited === "login") {
       this.#awaited = "view";
       if (!isError(frame)) return;
-      this.#owner.onLoginRefused(this.login as Uint8Array, lineOf(frame));
+      this.#owner.onLoginRefused?.(this.login as Uint8Array, lineOf(frame));
       this.login = undefined;
       return;
     }
@@ -131,6 +154,7 @@ export class Probe implements LinkHandler {
     this.#awaited = undefined;
     this.silentMs = 0;
     this.view = view;
+    this.#viewEpoch = this.#askedEpoch;
     for (const [at, answer] of (view.connections ?? []).entries()) this.#askedChecks[at]?.onAnswer(answer);
     this.#owner.onView(this, view);
   }
@@ -145,7 +169,7 @@ export class Probe implements LinkHandler {
 
   #fail(reason: string): void {
     this.close(reason);
-    this.#owner.onFailure(this);
+    this.#owner.onFailure?.(this);
   }
 }
 

@@ -5,6 +5,7 @@ import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv, ProxySite } from "../options.ts";
 import { type Address, addressText } from "../wire/index.ts";
 import { type ChoiceOwner, NodeChoice, PATIENCE_MS } from "./node-choice.ts";
+import { type Peer, type PeerOwner, Peers } from "./peers.ts";
 import { Probe, type ProbeOwner } from "./probe.ts";
 import { SessionPool } from "./session-pool.ts";
 import { SideRequest } from "./side-request.ts";
@@ -23,23 +24,27 @@ export interface SiteListener {
 }
 
 /** One cluster: its identity, its addresses, its state as a primary or standby, and the proxy's sessions there. */
-export class Site implements ProbeOwner, ChoiceOwner {
+export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
   readonly name: "primary" | "standby";
   readonly network: Pick<Network, "dial">;
   readonly choice: NodeChoice = new NodeChoice(this);
+  readonly peers: Peers = new Peers(this);
   sessions: SessionPool = new SessionPool();
   /** The seeds, and the nodes of the latest map. */
   addresses: ReadonlyMap<string, Address>;
   /** The answer with the newest map. It is undefined until the site's cluster is known. */
   view: NodeView | undefined;
   knownVersion = -1;
-  nodesKnown = 0;
+  epoch = 0;
   /** The AUTH command of the client that has last opened a session, and so may close sessions. */
   sessionLogin: Uint8Array | undefined;
   readonly #seeds: ReadonlyMap<string, Address>;
   readonly #env: ProxyEnv;
   readonly #log: RateLimitedLog;
   readonly #listener: SiteListener;
+  /** The addresses of the latest map in its order, and those of the leaders by shard. */
+  #nodes: readonly string[] = [];
+  #leaders: ReadonlyMap<number, string | undefined> = new Map();
   #ownLogin: Uint8Array | undefined;
   #clientLogin: Uint8Array | undefined;
   #closer: SideRequest | undefined;
@@ -55,6 +60,26 @@ export class Site implements ProbeOwner, ChoiceOwner {
     this.#log = new RateLimitedLog(env);
     this.#listener = listener;
     this.#ownLogin = credentials && encodeCommand(["AUTH", credentials.user ?? "default", credentials.password]);
+  }
+
+  get nodesKnown(): number {
+    return this.#nodes.length;
+  }
+
+  get hasSeveralShards(): boolean {
+    return this.sessions.hasSeveralShards;
+  }
+
+  /** Returns the shard's leader, as the site's node has last named it. */
+  leaderOf(shard: number): Peer | undefined {
+    const name = this.#leaders.get(shard);
+    return name === undefined ? undefined : this.peers.use(name);
+  }
+
+  /** A client's command may have changed users or settings. Call this before the client gets the reply. */
+  onAdministration(): void {
+    this.epoch += 1;
+    this.choice.current?.ask();
   }
 
   /** The site's node answers, so `view` is recent. */
@@ -89,6 +114,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
     this.#identify();
     this.choice.tick(elapsedMs);
     if (this.choice.silentMs > silentMsMax) this.choice.abandon();
+    this.peers.tick(elapsedMs);
     this.#closer?.tick(elapsedMs);
     this.#sinceCloseMs += elapsedMs;
     if (this.#sinceCloseMs < CLOSE_INTERVAL_MS) return;
@@ -115,6 +141,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
   close(): void {
     this.choice.current?.close();
     this.choice.endSearch();
+    this.peers.close();
     this.#closer?.close();
   }
 
@@ -138,6 +165,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
     if (this.accepts(view)) {
       // A recovery from a lost quorum can lower the map's version, so the node in use is believed while it serves.
       if (view.mapVersion >= (this.view?.mapVersion ?? 0) || (isCurrent && this.choice.isServing)) this.#adopt(view);
+      if (isCurrent) this.#learnLeaders(view);
       const login = this.#ownLogin ?? this.#clientLogin;
       // A node tells a connection that has not authenticated no addresses, and may close it.
       const needsLogin = isCurrent && view.needsPassword && view.isMapCurrent && probe.login === undefined;
@@ -171,6 +199,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
         "the node does not present itself as a single master, so some clients will refuse it or bypass the proxy; use the preset redis, or respPortMode: single with the default reportedRole";
       this.#log.log(this.#env.monotonicMs(), "warn", "mode", message, fields);
     }
+    if (current?.view !== undefined) this.#learnLeaders(current.view);
     this.#listener.onNodeChange(this, isGraceful);
     // The choice is made between two questions, and the first answer had no credentials.
     if (this.knownVersion < 0) current?.ask();
@@ -182,11 +211,16 @@ export class Site implements ProbeOwner, ChoiceOwner {
     return failure as string;
   }
 
+  #learnLeaders({ mapVersion, lanes }: NodeView): void {
+    const leaders = mapVersion === this.knownVersion ? lanes?.leaders : undefined;
+    this.#leaders = new Map(leaders?.map(([shard, at]) => [shard, this.#nodes[at]]));
+  }
+
   #adopt(view: NodeView): void {
     this.view = view;
     if (view.topology === undefined) return;
     this.knownVersion = view.mapVersion;
-    this.nodesKnown = view.topology.addresses.length;
+    this.#nodes = view.topology.addresses.map(addressText);
     this.sessions.setSlots(view.topology.slots);
     this.addresses = new Map([
       ...this.#seeds,
@@ -208,7 +242,10 @@ export class Site implements ProbeOwner, ChoiceOwner {
     if (view === undefined || this.accepts(view) || views.some(({ clusterId }) => clusterId !== view.clusterId)) return;
     if (this.view === undefined) {
       const isComplete = probes.every((probe) => probe?.view !== undefined || probe?.failure !== undefined);
-      if (isComplete || this.#ageMs >= PATIENCE_MS) this.#adopt(view);
+      if (!isComplete && this.#ageMs < PATIENCE_MS) return;
+      this.#adopt(view);
+      // Without a login, the first choice would be among the seeds alone.
+      if (view.needsPassword && this.#ownLogin) probes.find((probe) => probe?.view === view)?.ask(this.#ownLogin);
       return;
     }
     if (views.length < probes.length) return;

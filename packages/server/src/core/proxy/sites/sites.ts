@@ -1,19 +1,14 @@
 import { RateLimitedLog } from "../../base/index.ts";
 import type { ProxyCounts, ProxyEnv, ProxyOptions } from "../options.ts";
-import { type Address, addressText } from "../wire/index.ts";
+import { addressText } from "../wire/index.ts";
 import { PATIENCE_MS } from "./node-choice.ts";
+import { Overflow } from "./overflow.ts";
 import type { Probe } from "./probe.ts";
 import { Site, type SiteListener } from "./site.ts";
+import type { Target } from "./target.ts";
 
 /** A detour ends when the proxy's node has been healthy for this long. A leader without a quorum steps down sooner. */
 const DETOUR_MS = 2_000;
-
-/** A node to which clients connect. It is a new object after each change. */
-export interface Target {
-  readonly site: Site;
-  readonly address: Address;
-  readonly nodeId: string;
-}
 
 /**
  * What a new target means for the clients' connections:
@@ -46,6 +41,7 @@ export class Sites implements SiteListener {
   target: Target | undefined;
   /** The node through which a hedged request has just won. New connections go there, unless their client is pinned. */
   detour: Target | undefined;
+  readonly overflow: Overflow;
   /** Since when no node has served. It is infinite while one does. */
   downSinceMs: number;
   readonly #env: ProxyEnv;
@@ -69,6 +65,7 @@ export class Sites implements SiteListener {
     this.#log = new RateLimitedLog(env);
     this.#counts = counts;
     this.#onChange = onChange;
+    this.overflow = new Overflow(() => env.random32());
     const primary = new Site("primary", site, env, this);
     this.all = standby === undefined ? [primary] : [primary, new Site("standby", standby, env, this)];
     this.active = standby === undefined ? primary : undefined;
@@ -84,6 +81,11 @@ export class Sites implements SiteListener {
   /** The node for a request that may use any. */
   get route(): Target | undefined {
     return this.detour ?? this.target;
+  }
+
+  /** Returns the probe of a client's home, unless that is on a detour or a former node. */
+  probeOf(home: Target | undefined): Probe | undefined {
+    return home === this.target ? home?.site.choice.current : this.overflow.use(home)?.probe;
   }
 
   /** Returns another node of the same site that answers, like `NodeChoice.spare`. */
@@ -147,6 +149,7 @@ export class Sites implements SiteListener {
     this.#switchingMs = this.#isSwitching ? this.#switchingMs + elapsedMs : 0;
     this.onView();
     this.#tickDetour(elapsedMs);
+    if (this.overflow.tick(elapsedMs)) this.#onChange("abrupt");
     const nowMs = this.#env.monotonicMs();
     const isServing = this.target !== undefined && this.active?.choice.isServing === true;
     this.downSinceMs = isServing ? Number.POSITIVE_INFINITY : Math.min(this.downSinceMs, nowMs);
@@ -200,6 +203,7 @@ export class Sites implements SiteListener {
   }
 
   #setTarget(target: Target | undefined, change: Change): void {
+    if (target?.site !== this.target?.site) this.overflow.clear();
     this.target = target;
     this.detour = undefined;
     this.#spare = undefined;

@@ -15,7 +15,6 @@ import {
   findCommand,
   findSubcommand,
   isWrite,
-  loggedReadOf,
   mayBeLong,
   proxyCommands,
   searchCommands,
@@ -26,11 +25,11 @@ import { errorFrame, type Frame } from "./frames.ts";
 
 /**
  * - `read`: repeating it does no harm.
- * - `lookup`: a read with a small reply, which may join a round.
+ * - `lookup`: a short read of keys, which may join a round and use a lane.
  * - `wait`: a read that may last long, and is therefore interrupted when its client goes.
  * - `publish`: it is repeated like a read, but must not be repeated because of another command.
  * - `write`, `script`: they are numbered, and may share a round.
- * - `longWrite`: it is numbered and sent alone, because it can pause only outside a transaction.
+ * - `longWrite`: it is numbered, and is sent alone if it is slow, because it can pause only outside a transaction.
  * - `allShards`: it is sent alone, in a transaction, because a node numbers it only there.
  * - `createIndex`: it is sent like `allShards`, unless a read shows that the index exists.
  * - `unrepeatable`: it has an effect, but cannot be numbered.
@@ -100,6 +99,18 @@ export class Command {
     return spec.keysIn !== undefined && isValid(spec, args) ? spec.keysIn(args)[0] : args[spec.keys.first - 1];
   }
 
+  /** The key of a command that always has exactly one. Unlike `keys`, this allocates nothing. */
+  get onlyKey(): Uint8Array | undefined {
+    const { spec, args } = this;
+    if (spec === undefined || spec.keysIn !== undefined || spec.keys.first !== spec.keys.last) return undefined;
+    return args[spec.keys.first - 1];
+  }
+
+  /** It may change users or settings, pause clients, or start to watch their commands. */
+  get isAdministrative(): boolean {
+    return (this.kind === "unrepeatable" || this.kind === "setting") && this.spec?.flags.includes("admin") === true;
+  }
+
   /** All keys that the command uses, or undefined if it may use others than it names. */
   get keys(): readonly Uint8Array[] | undefined {
     return this.hasUndeclaredKeys ? undefined : this.declaredKeys;
@@ -156,12 +167,16 @@ const SETTINGS: ReadonlySet<string> = new Set(
 /** The administrative commands that only report. */
 const REPORTS = /\|(get|getuser|list|len|users|dryrun|status|latest|history|histogram|doctor|graph|replicas|slaves)$/;
 
+/** OBJECT and BF.DEBUG describe how one replica holds a key, so they do not belong into the log. */
+const isLookup = ({ name, duration }: CommandSpec): boolean =>
+  duration !== "long" && typeof duration !== "function" && !/^(object\||bf\.debug)/.test(name);
+
 /** The kind of a command, before its arguments are considered. A local command is `unrepeatable` if it is in doubt. */
 function kindOf(spec: CommandSpec): CommandKind {
   const { name, family, flags, opcode, channels } = spec;
   if (spec.blocks !== undefined) return "blocking";
   if (spec.hasUndeclaredKeys === true) return "script";
-  if (opcode > 0) return isWrite(spec) ? "write" : loggedReadOf(spec) === undefined ? "read" : "lookup";
+  if (opcode > 0) return isWrite(spec) ? "write" : isLookup(spec) ? "lookup" : "read";
   if (name === "multi" || name === "sync") return name;
   if (name === "wait" || name === "waitaof") return "wait";
   if (SETTINGS.has(name)) return "setting";

@@ -22,3 +22,4 @@ export {
   startsWith,
 } from "./frames.ts";
 export { type Address, addressText, Link, type LinkHandler } from "./link.ts";
+export { newToken } from "./token.ts";

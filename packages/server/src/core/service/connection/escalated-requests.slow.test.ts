@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { CONFLICT, INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
 import type { Request } from "../../node/index.ts";
-import { COORDINATOR_RUNS_MAX, SHARD_RUNS_MIN } from "../dispatch/script-routes.ts";
+import { COORDINATOR_RUNS_MAX, SHARD_RUNS_MIN } from "../dispatch/scripts/script-routes.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 

@@ -8,7 +8,7 @@ import {
   isLoggedRead,
   NEEDS_COORDINATOR,
 } from "../../execution/commands/index.ts";
-import { SHARD_RUNS_MIN } from "../dispatch/script-routes.ts";
+import { SHARD_RUNS_MIN } from "../dispatch/scripts/script-routes.ts";
 import { FakeClient } from "./testing/fake-client.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { infoOf, type World, world } from "./testing/world.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { ORDERED_KEYS_MAX } from "../../base/index.ts";
 import { NEEDS_COORDINATOR } from "../../execution/commands/index.ts";
-import { ORDERED_KEYS_MAX } from "./requests/slot-order.ts";
 import { world } from "./testing/world.ts";
 
 /** The keys a, b and c are in three shards. d is in the shard of a, and f in that of b, but in other slots. */

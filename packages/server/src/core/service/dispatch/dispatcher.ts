@@ -27,7 +27,7 @@ import {
   mayCoordinate,
 } from "../keyspace/index.ts";
 import { isAtomicRead, scatterGatherHandlers } from "./scatter-gather.ts";
-import { NOT_A_SCRIPT, ScriptRoutes } from "./script-routes.ts";
+import { NOT_A_SCRIPT, ScriptRoutes } from "./scripts/index.ts";
 
 /** The reply to a write that cannot wait while writes are slowed, because its caller has a deadline. */
 export const WRITES_SLOWED: Reply = noEffectError(

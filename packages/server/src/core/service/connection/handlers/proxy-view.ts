@@ -21,8 +21,11 @@ const CONNECTION_NAME_BYTES_MAX = 40;
 
 const ON_CLUSTER_PORT = err("this is the cluster port; give the proxy the RESP ports, which are 6379 by default");
 
+/** All nodes list the nodes of one map in the same order. */
+const nodesOf = ({ nodes }: ClusterMap) => [...nodes.values()].sort((left, right) => (left.id < right.id ? -1 : 1));
+
 const topologyOf = (map: ClusterMap): Topology => ({
-  addresses: Array.from(map.nodes.values(), ({ addresses }) => ({ host: addresses.host, port: addresses.respPort })),
+  addresses: nodesOf(map).map(({ addresses }) => ({ host: addresses.host, port: addresses.respPort })),
   slots: layoutOf(map).map(({ from, to, group }) => [from, to, group]),
 });
 
@@ -85,7 +88,7 @@ export class ProxyView {
   #lanesFor({ isAuthenticated }: Client): LanesView | undefined {
     const { node, serverInfo, pause, monitors, settings } = this.#shared;
     if (serverInfo.respPortMode !== "single" || pause.holds(true)) return undefined;
-    const nodes = [...node.map.nodes.keys()];
+    const nodes = nodesOf(node.map).map(({ id }) => id);
     const leaders = (isAuthenticated ? node.map.shards : []).flatMap(({ group }) => {
       const leader = node.leaderOf(group)?.node;
       return leader !== undefined && node.isUp(leader) ? [[group, nodes.indexOf(leader)] as const] : [];

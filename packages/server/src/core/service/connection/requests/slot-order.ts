@@ -1,12 +1,10 @@
-import { hashSlotOf, hasMultiSlotFlag, SLOT_COUNT } from "../../../base/index.ts";
+import { hashSlotOf, hasMultiSlotFlag, ORDERED_KEYS_MAX, SLOT_COUNT } from "../../../base/index.ts";
 import { type CommandSpec, keysOf, slotOfKey } from "../../../execution/commands/index.ts";
 import { mayUseAnyKey } from "../../dispatch/index.ts";
 import { type InFlightRequest, SEVERAL_SHARDS, type Slots, spansShards, TO_COORDINATOR } from "./in-flight-request.ts";
 
 /** Stands for the slots of a request whose keys are not known. */
 const ALL_SLOTS = -1;
-/** A request with more keys counts as using all slots, because a held request is checked again and again. */
-export const ORDERED_KEYS_MAX = 1_024;
 
 const hasUnknownKeys = (spec: CommandSpec): boolean =>
   mayUseAnyKey(spec) || (spec.keys.first === 0 && spec.keysIn === undefined);

@@ -1,4 +1,4 @@
-import { type CommandSpec, isConflict, type Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, isConflict, type Reply } from "../../../execution/commands/index.ts";
 
 /** The number of scripts that a node remembers. Applications have a few dozen. */
 const SCRIPT_ROUTES_MAX = 4_096;

@@ -1,0 +1,151 @@
+/** Makes a job's first attempt on lanes. Whatever gets no result there is then sent home, without a pause. */
+
+import { coverageProbe } from "../../base/index.ts";
+import {
+  type CommandSpec,
+  type ErrorReply,
+  LANE_REFUSALS,
+  NEEDS_COORDINATOR,
+  OK,
+} from "../../execution/commands/index.ts";
+import { scriptIdOf } from "../../service/dispatch/scripts/index.ts";
+import type { Task } from "../client/index.ts";
+import { type Lane, LaneKind } from "../lanes/index.ts";
+import { type Command, elementsOf, errorKindOf, type Frame, isError, isOwnError, lineOf } from "../wire/index.ts";
+import { deliver } from "./batch.ts";
+import type { Caller } from "./caller.ts";
+import type { Part } from "./part.ts";
+import { hasSeveralShards, NO_SHARD, orderOf, shardOf } from "./shards.ts";
+
+/** After these errors a request has had no effect, and its home may run it, or must log the denial. */
+const REFUSALS: ReadonlySet<string | undefined> = new Set(["MOVED", "NOPERM", "NOAUTH", "READONLY", "EXECABORT"]);
+
+const isRefusedWith = (error: Frame, { text }: ErrorReply): boolean => lineOf(error).endsWith(text);
+
+function onRefused({ lanes, shared }: Caller, error: Frame | undefined): void {
+  coverageProbe("proxy: lane's request goes home");
+  shared.counts.laneFallbacks += 1;
+  if (error === undefined) shared.counts.repeats += 1;
+  else if (isRefusedWith(error, LANE_REFUSALS.largeReply)) lanes.stayHome();
+}
+
+/** Returns the replies to the part, or undefined if it gets no lane. */
+function sendPart({ lanes }: Caller, part: Part): readonly Frame[] | undefined {
+  const { shard, attempts, bytes } = part;
+  // EVAL_RO keeps its source on one node, where EVALSHA_RO expects it.
+  const isLocal = part.hasScript && part.commands.some(({ kind, mayWrite }) => kind === "script" && !mayWrite);
+  if (shard === NO_SHARD || isLocal || !attempts.isRepeatable) return undefined;
+  const writes = part.hasScript || part.hasLongWrite ? LaneKind.scripts : LaneKind.writes;
+  const lane = lanes.find({
+    shard,
+    kind: attempts.isNumbered ? writes : LaneKind.reads,
+    commands: part.replyCount,
+    bytes,
+  });
+  if (lane === undefined) return undefined;
+  if (attempts.isNumbered) lanes.recordWrite(shard);
+  lanes.begin(lane);
+  return lanes.end(lane, part.send(lane));
+}
+
+/** Each part must have its session, and no earlier attempt. Returns false if nothing was sent. */
+export function* attemptOnLanes(caller: Caller, parts: readonly Part[]): Task<boolean> {
+  const sent = parts.map((part) => sendPart(caller, part));
+  if (!caller.lanes.isInFlight) return false;
+  yield* caller.lanes.awaitReplies();
+  for (let at = 0; at < parts.length; at += 1) {
+    const part = parts[at] as Part;
+    const replies = sent[at];
+    if (replies === undefined) continue;
+    const reply = replies[part.replyCount - 1];
+    if (part.hasScript && reply !== undefined) learnScripts(caller, part.commands, reply);
+    if (reply !== undefined && REFUSALS.has(errorKindOf(reply))) part.attempts.onExchangeEnd(0);
+    else if (part.settle(replies, 0) === "unknown") {
+      yield* part.attempts.fence();
+      part.giveUp();
+    }
+    if (part.isDone) caller.shared.counts.laneCommands += part.replies.length;
+    else onRefused(caller, reply);
+  }
+  return true;
+}
+
+/** A run on the only shard proves nothing for the time when there are more. */
+function learnScripts(caller: Caller, commands: readonly Command[], reply: Frame): void {
+  if (!hasSeveralShards(caller) || (isError(reply) && !isRefusedWith(reply, LANE_REFUSALS.otherShards))) return;
+  const { scripts } = caller.shared;
+  const results = isError(reply) ? undefined : elementsOf(reply);
+  for (const [at, { kind, spec, args }] of commands.entries()) {
+    if (kind !== "script") continue;
+    const id = scriptIdOf(spec as CommandSpec, args);
+    if (results === undefined) scripts.escalated(id, NEEDS_COORDINATOR);
+    else if (!isError(results[at] as Frame)) scripts.ranOnShard(id, OK);
+  }
+}
+
+/** The lookups of a batch that go to one shard. */
+interface ShardReads {
+  readonly shard: number;
+  readonly kind: LaneKind;
+  commands: number;
+  bytes: number;
+  lane: Lane | undefined;
+  replies: readonly Frame[];
+  delivered: number;
+}
+
+/** Returns the shards of a batch, and that of each command. Returns undefined unless all are lookups of single shards. */
+function splitReads(caller: Caller, commands: readonly Command[]): [all: ShardReads[], each: ShardReads[]] | undefined {
+  const all: ShardReads[] = [];
+  const each: ShardReads[] = [];
+  for (const command of commands) {
+    const shard = command.kind === "lookup" ? shardOf(caller, command) : NO_SHARD;
+    if (shard === NO_SHARD) return undefined;
+    let reads: ShardReads | undefined;
+    for (const other of all) if (other.shard === shard) reads = other;
+    if (reads === undefined) {
+      reads = { shard, kind: LaneKind.reads, commands: 0, bytes: 0, lane: undefined, replies: [], delivered: 0 };
+      all.push(reads);
+    }
+    reads.commands += 1;
+    reads.bytes += command.bytes.length;
+    each.push(reads);
+  }
+  return [all, each];
+}
+
+/**
+ * Delivers the replies up to the first read that fails, and returns their number. The caller must repeat all others, so
+ * that none reads older data than an earlier one.
+ */
+export function* readOnLanes(caller: Caller, commands: readonly Command[]): Task<number> {
+  const { lanes, shared, costs } = caller;
+  const split = splitReads(caller, commands);
+  if (split === undefined) return 0;
+  const [all, each] = split;
+  if (all.length > 1 && orderOf(caller) === "yes") {
+    shared.counts.orderedCommands += commands.length;
+    return 0;
+  }
+  // The replies wait here until all have arrived, whereas the home sends them only as fast as the client reads.
+  if (commands.length > costs.lookupsMax) return 0;
+  for (const reads of all) reads.lane = lanes.find(reads);
+  if (all.some(({ lane }) => lane === undefined)) return 0;
+  for (const { lane } of all) lanes.begin(lane as Lane);
+  for (let at = 0; at < commands.length; at += 1) each[at]?.lane?.send((commands[at] as Command).bytes);
+  for (const reads of all) reads.replies = lanes.end(reads.lane as Lane, reads.commands);
+  yield* lanes.awaitReplies();
+  let done = 0;
+  for (const reads of each) {
+    const reply = reads.replies[reads.delivered];
+    if (reply === undefined || (isError(reply) && !isOwnError(reply))) {
+      onRefused(caller, reply);
+      break;
+    }
+    deliver(caller, commands[done] as Command, reply);
+    reads.delivered += 1;
+    done += 1;
+  }
+  shared.counts.laneCommands += done;
+  return done;
+}

@@ -1,0 +1,198 @@
+import { coverageProbe, ORDERED_KEYS_MAX } from "../../base/index.ts";
+import { type CommandSpec, slotOfKey } from "../../execution/commands/index.ts";
+import { scriptIdOf } from "../../service/dispatch/scripts/index.ts";
+import type { Command } from "../wire/index.ts";
+import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, ROUND_COMMANDS_MAX } from "./batch.ts";
+import type { Caller } from "./caller.ts";
+import { Part } from "./part.ts";
+import { commonShard, hasSeveralShards, NO_SHARD, orderOf, shardOf } from "./shards.ts";
+import { isTransaction, mayJoinRound, peekTransaction, type Unit } from "./unit.ts";
+
+/** A client that would have to wait for the coordinator more often than this is faster with whole rounds there. */
+const CROSS_SHARD_SHARE_MAX = 1 / 16;
+const AVERAGED_UNITS = 256;
+
+/** What the plan needs to know about a unit. One object serves for all units of a round. */
+class Traits {
+  shard: number | undefined;
+  commands = 0;
+  lookups = 0;
+  bytes = 0;
+  isLong = false;
+  /** It has a script that has not shown yet that it stays in its shard. */
+  mayLeaveShard = false;
+
+  read(caller: Caller, unit: Unit): void {
+    this.shard = undefined;
+    this.commands = this.lookups = this.bytes = 0;
+    this.isLong = this.mayLeaveShard = false;
+    if (isTransaction(unit)) for (const command of unit.commands) this.#add(caller, command);
+    else this.#add(caller, unit);
+  }
+
+  #add(caller: Caller, command: Command): void {
+    const { kind, spec, args, bytes } = command;
+    this.shard = commonShard(this.shard, shardOf(caller, command));
+    this.commands += 1;
+    this.lookups += Number(kind === "lookup");
+    this.bytes += bytes.length;
+    this.isLong ||= kind === "longWrite";
+    if (kind !== "script" || !hasSeveralShards(caller)) return;
+    const { scripts } = caller.shared;
+    const id = scriptIdOf(spec as CommandSpec, args);
+    if (scripts.skipsShard(id)) this.shard = NO_SHARD;
+    this.mayLeaveShard ||= !scripts.staysInShard(id);
+  }
+}
+
+/**
+ * Takes the units of a round from a client's input, and divides them into parts. One transaction on several shards needs
+ * the coordinator, which costs far more than one for each shard. But only the whole keeps an order between shards.
+ *
+ * The parts of single shards run concurrently, and the cross-shard units after them. A unit that would then run too
+ * early ends the round, which gives the same order as a node (`ShardOrder`).
+ */
+export class RoundPlan {
+  readonly parts: Part[] = [];
+  crossShardPart: Part | undefined;
+  /** The part of each command that was taken. */
+  readonly partOf: Part[] = [];
+  hasLongWrite = false;
+  hasOnlyLookups = true;
+  /** The number of commands that go to the coordinator only because of their order. */
+  orderedCommands = 0;
+  readonly #caller: Caller;
+  readonly #order: ReturnType<typeof orderOf>;
+  readonly #isWhole: boolean;
+  readonly #next: Traits = new Traits();
+  #lookupsLeft: number;
+  #bytes = 0;
+  /** A script may still need other shards, so the round uses only one. */
+  #hasBarrier = false;
+  /** The slots of the cross-shard units. It is undefined if no later unit may overtake them. */
+  #crossShardSlots: Set<number> | undefined;
+
+  /** The plan is empty if the next command cannot be part of a round. */
+  constructor(caller: Caller) {
+    const isTracking = caller.upstream.state?.isTracking === true;
+    this.#caller = caller;
+    this.#order = orderOf(caller);
+    // An invalidation must not overtake a reply that waits for the other parts.
+    this.#isWhole =
+      !hasSeveralShards(caller) ||
+      this.#order === "yes" ||
+      isTracking ||
+      caller.crossShardShare > CROSS_SHARD_SHARE_MAX;
+    // A stored reply may be older than the node's tracking of its keys, so a client that caches must not get one.
+    this.#lookupsLeft = isTracking ? 0 : caller.costs.lookupsMax;
+    for (let unit = this.#peek(); unit !== undefined && this.#take(unit); unit = this.#peek());
+    if (this.parts.length > 1) coverageProbe("proxy: round split by shard");
+    if (this.#order !== "yes" || this.parts[0]?.shard !== NO_SHARD) this.orderedCommands = 0;
+  }
+
+  #peek(): Unit | undefined {
+    const { input, upstream } = this.#caller;
+    const next = input.peek();
+    if (next?.kind !== "multi") return next !== undefined && mayJoinRound(next) ? next : undefined;
+    const { state, watchedKey } = upstream;
+    const mayJoin = state?.needsAuthentication === false && !state.isTracking && watchedKey === undefined;
+    return mayJoin ? peekTransaction(input) : undefined;
+  }
+
+  #take(unit: Unit): boolean {
+    const caller = this.#caller;
+    const next = this.#next;
+    next.read(caller, unit);
+    const isSlow = (next.isLong || this.hasLongWrite) && !caller.costs.areLongWritesShort;
+    if (next.lookups > this.#lookupsLeft || (isSlow && this.partOf.length > 0)) return false;
+    this.#bytes += next.bytes;
+    if (this.partOf.length >= BATCH_COMMANDS_MAX || (this.#bytes > BATCH_BYTES_MAX && this.partOf.length > 0))
+      return false;
+    const shard = this.#shardOfNext();
+    const part = this.#isWhole ? this.#wholeWith(shard) : this.#partFor(unit, shard);
+    if (part === undefined) return false;
+    part.add(unit);
+    // A slow write would hold up its lane.
+    if (isSlow) part.shard = NO_SHARD;
+    const count = next.commands + (isTransaction(unit) ? 2 : 0);
+    for (let taken = 0; taken < count; taken += 1) {
+      caller.input.take();
+      this.partOf.push(part);
+    }
+    if (isTransaction(unit)) coverageProbe("proxy: transaction in a round");
+    if (shard !== NO_SHARD && !isSlow) this.orderedCommands += count;
+    this.#lookupsLeft -= next.lookups;
+    this.hasLongWrite ||= next.isLong;
+    this.hasOnlyLookups &&= next.lookups === count;
+    // The least share keeps the average from decaying to a subnormal number, with which arithmetic is slow.
+    const share = shard === NO_SHARD ? 1 : Number.EPSILON;
+    if (hasSeveralShards(caller)) caller.crossShardShare += (share - caller.crossShardShare) / AVERAGED_UNITS;
+    return true;
+  }
+
+  /** Only a lane shows whether a script stays in its shard. Without one, it would be a barrier forever. */
+  #shardOfNext(): number {
+    const { shard = NO_SHARD, mayLeaveShard } = this.#next;
+    if (!mayLeaveShard || this.#order === "yes") return shard;
+    return this.#caller.lanes.mayReach(shard) ? shard : NO_SHARD;
+  }
+
+  /** A long write at the coordinator would hold up all cross-shard requests, so it goes there only if it must. */
+  #fits({ commands, hasLongWrite }: Part, shard: number): boolean {
+    if (commands.length + this.#next.commands > ROUND_COMMANDS_MAX) return false;
+    return shard !== NO_SHARD || !(hasLongWrite || this.#next.isLong) || !hasSeveralShards(this.#caller);
+  }
+
+  #newPart(shard: number): Part {
+    const part = new Part(this.#caller, shard);
+    this.parts.push(part);
+    return part;
+  }
+
+  #wholeWith(shard: number): Part | undefined {
+    const part = this.parts[0];
+    if (part === undefined) return this.#newPart(shard);
+    const common = commonShard(part.shard, shard);
+    if (!this.#fits(part, common)) return undefined;
+    part.shard = common;
+    return part;
+  }
+
+  #partFor(unit: Unit, shard: number): Part | undefined {
+    if (shard === NO_SHARD) return this.#crossShardPartWith(unit);
+    if (this.crossShardPart !== undefined && !this.mayOvertake(unit)) return undefined;
+    let part: Part | undefined;
+    for (const each of this.parts) if (each.shard === shard) part = each;
+    this.#hasBarrier ||= this.#next.mayLeaveShard;
+    if (this.#hasBarrier && this.parts.length > Number(part !== undefined)) return undefined;
+    if (part === undefined) return this.#newPart(shard);
+    return this.#fits(part, shard) ? part : undefined;
+  }
+
+  #crossShardPartWith(unit: Unit): Part | undefined {
+    if (this.crossShardPart === undefined) {
+      this.crossShardPart = new Part(this.#caller, NO_SHARD);
+      if (this.#order === "slot") this.#crossShardSlots = new Set();
+    } else if (!this.#fits(this.crossShardPart, NO_SHARD)) return undefined;
+    const slots = this.#crossShardSlots && slotsOf(unit);
+    if (slots === undefined) this.#crossShardSlots = undefined;
+    else for (const slot of slots) this.#crossShardSlots?.add(slot);
+    return this.crossShardPart;
+  }
+
+  /** Whether a unit of one shard may run before the round's cross-shard units. */
+  mayOvertake(unit: Unit): boolean {
+    const taken = this.#crossShardSlots;
+    return taken !== undefined && slotsOf(unit)?.some((slot) => taken.has(slot)) === false;
+  }
+}
+
+/** Returns undefined if the unit may use keys that it does not name, or names too many to be ordered by slot. */
+function slotsOf(unit: Unit): number[] | undefined {
+  const slots: number[] = [];
+  for (const { keys } of isTransaction(unit) ? unit.commands : [unit]) {
+    if (keys === undefined || slots.length + keys.length > ORDERED_KEYS_MAX) return undefined;
+    for (const key of keys) slots.push(slotOfKey(key));
+  }
+  return slots;
+}

@@ -1,0 +1,186 @@
+import { coverageProbe } from "../../base/index.ts";
+import type { Network } from "../../env/index.ts";
+import type { Peer } from "../sites/index.ts";
+import { type Frame, Link, type LinkHandler } from "../wire/index.ts";
+
+/** A node has this many commands of one connection in flight, so more would only queue. */
+const LANE_COMMANDS_MAX = 1_024;
+/** The size of a lane's requests in flight. */
+export const LANE_BYTES_MAX: number = 1024 * 1024;
+/** A batch of reads ends early once its replies are larger, because its client may not be reading. */
+const HELD_BYTES_MAX = 2 * LANE_BYTES_MAX;
+/**
+ * A lane has stalled after this long without a byte, or after some times its usual silence. Its requests then go home,
+ * a little earlier than they would have been hedged there.
+ */
+const STALL_MS_MIN = 260;
+const STALL_MS_MAX = 1_000;
+const STALL_PER_USUAL_SILENCE = 3;
+const AVERAGED_SILENCES = 8;
+/** A stalled lane is closed after this further time. */
+const CLOSE_AFTER_MS = 1_000;
+
+export interface LaneWaiter {
+  /** The request has all its replies, or will get no more. In the second case, its lane was silent for `silentMs`. */
+  onRequestEnd(request: LaneRequest, silentMs: number): void;
+}
+
+/** The commands of one client that were sent together. */
+export interface LaneRequest {
+  readonly lane: Lane;
+  /** There are fewer than expected if they are too large, or the lane has stalled or closed. The commands may then still run. */
+  readonly replies: Frame[];
+  heldBytes: number;
+  /** It is undefined once the request has ended. A waiter that gives up must clear it. */
+  waiter: LaneWaiter | undefined;
+}
+
+interface QueuedRequest extends LaneRequest {
+  readonly bytes: number;
+  repliesLeft: number;
+  next: QueuedRequest | undefined;
+}
+
+/** One shared connection. It passes the replies to its requests, in order. */
+export class Lane implements LinkHandler {
+  readonly leader: Peer;
+  /** The handshake has succeeded. */
+  isReady = false;
+  /** The number of commands in flight. */
+  load = 0;
+  /** For how long the lane has had none. */
+  idleMs = 0;
+  readonly #link: Link;
+  readonly #defer: (work: () => void) => void;
+  #first: QueuedRequest | undefined;
+  #last: QueuedRequest | undefined;
+  #tag: Uint8Array | undefined;
+  /** The sizes of the requests in flight, and of the one that is being added. */
+  #bytes = 0;
+  #addedBytes = 0;
+  #isWriteDue = false;
+  /** For how long a request has had no byte, counted from the first tick. */
+  #silentMs: number | undefined;
+  #usualSilenceMs = 0;
+  #isStalled = false;
+
+  constructor(network: Pick<Network, "dial">, leader: Peer, defer: (work: () => void) => void) {
+    this.leader = leader;
+    this.#defer = defer;
+    this.#link = new Link(network, leader.probe.address, this);
+  }
+
+  get isClosed(): boolean {
+    return this.#link.isClosed;
+  }
+
+  /** The lane is open and answers. */
+  get isUsable(): boolean {
+    return this.isReady && !this.#isStalled && !this.isClosed;
+  }
+
+  hasRoomFor(commands: number, bytes: number): boolean {
+    return this.load + commands <= LANE_COMMANDS_MAX && this.#bytes + bytes <= LANE_BYTES_MAX;
+  }
+
+  /** The size of the request's reply that has not arrived completely. */
+  bytesBufferedFor(request: LaneRequest): number {
+    return request === this.#first ? this.#link.bufferedBytes : 0;
+  }
+
+  /** Starts a request with its client's SHERD.FOR. `send` and `end` must follow, without a yield. */
+  begin(tag: Uint8Array): void {
+    if (tag !== this.#tag) this.#link.add(tag);
+    this.#tag = tag;
+  }
+
+  send(bytes: Uint8Array): void {
+    this.#addedBytes += bytes.length;
+    this.#link.add(bytes);
+  }
+
+  /** Ends a request of `count` commands. It is written together with those that the same event has caused. */
+  end(count: number, waiter: LaneWaiter): LaneRequest {
+    const bytes = this.#addedBytes;
+    const request = { lane: this, replies: [], heldBytes: 0, waiter, bytes, repliesLeft: count, next: undefined };
+    if (this.#last === undefined) this.#first = request;
+    else this.#last.next = request;
+    this.#last = request;
+    this.load += count;
+    this.idleMs = 0;
+    this.#bytes += bytes;
+    this.#addedBytes = 0;
+    if (!this.#isWriteDue) this.#defer(this.#write);
+    this.#isWriteDue = true;
+    return request;
+  }
+
+  readonly #write = (): void => {
+    this.#isWriteDue = false;
+    this.#link.flush();
+  };
+
+  tick(elapsedMs: number): void {
+    if (this.#first === undefined) {
+      this.idleMs += elapsedMs;
+      return;
+    }
+    this.#silentMs = this.#silentMs === undefined ? 0 : this.#silentMs + elapsedMs;
+    const stallMs = Math.min(STALL_MS_MAX, Math.max(STALL_MS_MIN, STALL_PER_USUAL_SILENCE * this.#usualSilenceMs));
+    // The memory of a reply that nobody waits for is charged to no client.
+    const isWasteful = this.#first.waiter === undefined && this.#link.bufferedBytes > LANE_BYTES_MAX;
+    if (isWasteful || this.#silentMs >= stallMs + CLOSE_AFTER_MS) this.close();
+    else if (this.isUsable && this.#silentMs >= stallMs) {
+      coverageProbe("proxy: lane stalled");
+      this.#isStalled = true;
+      this.#endRequests();
+    }
+  }
+
+  close(): void {
+    this.#link.close();
+    this.#endRequests();
+  }
+
+  #endRequests(): void {
+    for (let request = this.#first; request !== undefined; request = request.next)
+      this.#endRequest(request, this.#silentMs ?? 0);
+  }
+
+  #endRequest(request: LaneRequest, silentMs: number): void {
+    const { waiter } = request;
+    request.waiter = undefined;
+    waiter?.onRequestEnd(request, silentMs);
+  }
+
+  // --- Events of the link
+
+  onFrame(frame: Frame): void {
+    const request = this.#first;
+    if (request === undefined) return this.close();
+    this.load -= 1;
+    request.repliesLeft -= 1;
+    if (request.waiter !== undefined) {
+      request.replies.push(frame);
+      request.heldBytes += frame.length;
+    }
+    if (request.repliesLeft > 0) return request.heldBytes > HELD_BYTES_MAX ? this.#endRequest(request, 0) : undefined;
+    this.#bytes -= request.bytes;
+    this.#first = request.next;
+    request.next = undefined;
+    if (this.#first === undefined) {
+      this.#last = undefined;
+      this.#isStalled = false;
+    }
+    this.#endRequest(request, 0);
+  }
+
+  onFramesEnd(): void {
+    this.#usualSilenceMs += ((this.#silentMs ?? 0) - this.#usualSilenceMs) / AVERAGED_SILENCES;
+    this.#silentMs = undefined;
+  }
+
+  onClose(): void {
+    this.#endRequests();
+  }
+}

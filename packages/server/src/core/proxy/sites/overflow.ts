@@ -1,0 +1,105 @@
+import type { NodeView } from "../../execution/commands/index.ts";
+import { addressText } from "../wire/index.ts";
+import { PATIENCE_MS } from "./node-choice.ts";
+import { PEER_IDLE_MS, type Peer } from "./peers.ts";
+import type { Target } from "./target.ts";
+
+/** A node that has refused a connection counts as full for this long, unless it says otherwise. One of 0.8.0 cannot. */
+const REFUSAL_MS = 3_000;
+const ROOM = { none: 0, little: 1, ample: 2 } as const;
+
+interface Home {
+  readonly peer: Peer;
+  /** For how long no client has used the node, and for how long it has lacked a leader that the proxy's node reaches. */
+  idleMs: number;
+  limitedMs: number;
+}
+
+/** Gives clients a home on other nodes while the proxy's node is short of connections. A client then stays there. */
+export class Overflow {
+  readonly #homes: Map<Target, Home> = new Map();
+  /** The recent refusals by node id, each with the view that it has proved wrong. */
+  readonly #refusals: Map<string, { readonly view: NodeView | undefined; leftMs: number }> = new Map();
+  readonly #random32: () => number;
+
+  constructor(random32: () => number) {
+    this.#random32 = random32;
+  }
+
+  get isEmpty(): boolean {
+    return this.#homes.size === 0;
+  }
+
+  /** Returns undefined unless the target is one of these homes. It stays one only if its clients keep calling this. */
+  use(target: Target | undefined): Peer | undefined {
+    const home = target && this.#homes.get(target);
+    if (home !== undefined) home.idleMs = 0;
+    return home?.peer;
+  }
+
+  /** Returns the node for a new connection, which is `preferred` unless another has more room. */
+  homeInsteadOf(preferred: Target): Target {
+    const { site, address } = preferred;
+    const view = site.choice.viewOf(address);
+    const room = this.#roomOf(view);
+    if (view === undefined || room === ROOM.ample) return preferred;
+    const peers = this.#peersOf(preferred).filter((peer) => !isLimited(peer.view, view));
+    const most = Math.max(room, ...peers.map((peer) => this.#roomOf(peer.view)));
+    if (most === room) return preferred;
+    const best = peers.filter((peer) => this.#roomOf(peer.view) === most);
+    const peer = best[this.#random32() % best.length] as Peer;
+    const { nodeId } = peer.view as NodeView;
+    for (const [target, home] of this.#homes) if (home.peer === peer && target.nodeId === nodeId) return target;
+    const target = { site, address: peer.probe.address, nodeId };
+    this.#homes.set(target, { peer, idleMs: 0, limitedMs: 0 });
+    return target;
+  }
+
+  /** The node has refused a connection because of `maxclients`. Returns whether another node may have room. */
+  onFull(target: Target): boolean {
+    this.#refusals.set(target.nodeId, {
+      view: this.use(target)?.view ?? target.site.choice.viewOf(target.address),
+      leftMs: REFUSAL_MS,
+    });
+    const hasRoom = (view: NodeView | undefined): boolean => view?.nodeId !== target.nodeId && this.#roomOf(view) > 0;
+    if (hasRoom(target.site.choice.current?.view)) return true;
+    return this.#peersOf(target).some(({ isPending, view }) => isPending || hasRoom(view));
+  }
+
+  /** Returns true if a home has ended. The caller must then close its clients' connections. */
+  tick(elapsedMs: number): boolean {
+    for (const [nodeId, refusal] of this.#refusals) {
+      refusal.leftMs -= elapsedMs;
+      if (refusal.leftMs <= 0) this.#refusals.delete(nodeId);
+    }
+    const { size } = this.#homes;
+    for (const [target, home] of this.#homes) {
+      const { peer } = home;
+      const { peers, choice } = target.site;
+      home.idleMs += elapsedMs;
+      home.limitedMs = isLimited(peer.view, choice.current?.view) ? home.limitedMs + elapsedMs : 0;
+      const hasFailed = Math.max(peer.downMs, home.limitedMs) >= PATIENCE_MS || peers.use(peer.probe.name) !== peer;
+      if (hasFailed || home.idleMs >= PEER_IDLE_MS) this.#homes.delete(target);
+    }
+    return this.#homes.size < size;
+  }
+
+  clear(): void {
+    this.#homes.clear();
+  }
+
+  #peersOf({ site, address }: Target): Peer[] {
+    const skipped = [addressText(address), site.choice.current?.name];
+    return [...site.addresses.keys()].flatMap((name) => (skipped.includes(name) ? [] : (site.peers.use(name) ?? [])));
+  }
+
+  #roomOf(view: NodeView | undefined): number {
+    if (view === undefined) return ROOM.none;
+    const refusal = this.#refusals.get(view.nodeId);
+    const isRefuted = refusal !== undefined && (refusal.view === view || view.room === undefined);
+    return isRefuted ? ROOM.none : ROOM[view.room ?? "ample"];
+  }
+}
+
+const isLimited = (view: NodeView | undefined, other: NodeView | undefined): boolean =>
+  view !== undefined && other !== undefined && view.shardsWithoutLeader > other.shardsWithoutLeader;
