@@ -47,6 +47,7 @@ test("`$` keeps its meaning when the node is lost", () => {
 
 test("a blocked client keeps its deadline and its place in the queue", () => {
   const { run, site, worker, producer } = start();
+  for (const { clocks } of site.hosts) clocks.isExact = true;
   const [later, impatient] = [run.connect(), run.connect()];
   const fromMs = site.world.nowMs;
   worker.send("BLPOP jobs 0");

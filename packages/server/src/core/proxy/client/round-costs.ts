@@ -12,6 +12,7 @@ const ALONE_AFTER_SLOW_ROUND = 8;
 /** What one client's recent rounds have cost, and thus what may join its next one. */
 export class RoundCosts {
   #replyBytes = 0;
+  #replies = 0;
   #usualMs = 0;
   #longWritesAlone = 0;
 
@@ -26,7 +27,8 @@ export class RoundCosts {
   }
 
   onLookupReply(bytes: number): void {
-    this.#replyBytes += (bytes - this.#replyBytes) / AVERAGED_REPLIES;
+    this.#replies = Math.min(this.#replies + 1, AVERAGED_REPLIES);
+    this.#replyBytes += (bytes - this.#replyBytes) / this.#replies;
   }
 
   onRoundEnd(tookMs: number, hasLongWrite: boolean): void {
