@@ -187,3 +187,18 @@ test.each([
   site.wires.at(-1)!.break();
   expect(client.ask(line)).toEqual([reply]);
 });
+
+test("a lane that is only slow turns no refusal into INDETERMINATE", () => {
+  const run = new ProxyScenario();
+  const { site, proxy } = run;
+  const [first, second, admin] = [run.connect(), run.connect(), run.connect(), run.connect()];
+  admin.ask("ACL SETUSER default -hset");
+  for (let round = 0; round < 20; round += 1) first.ask("SET a 1");
+  expect(proxy.counts.laneCommands).toBeGreaterThan(0);
+  const wire = site.delayRequest("slow", () => first.send("SET slow 1"));
+  second.send("INCR a", "HSET h a b", "GET a");
+  run.runFor(2_000);
+  expect([wire.sent.includes("HSET"), first.replies]).toEqual([true, ["OK"]]);
+  wire.deliver();
+  expect(second.take(3).map((reply) => reply.split(" ")[0])).toEqual(["2", "-NOPERM", "2"]);
+});

@@ -205,3 +205,18 @@ test("a transaction in doubt names the refusal that has discarded its repetition
   wire.break();
   expect(client.take(3).at(-1)).toMatch(/^-INDETERMINATE .*: the node replies NOPERM /);
 });
+
+test("a watched transaction that has given up leaves no WATCH behind", () => {
+  const run = new ProxyScenario(undefined, { pauseMsMax: 1_000 });
+  const client = run.connect();
+  client.ask("WATCH k");
+  run.site.direct().ask("SET k 1");
+  run.site.onWrite = (wire, text) => {
+    wire.delayed = text.includes("OPENSLOT") ? [] : undefined;
+    if (wire.delayed) wire.inject("-CLUSTERDOWN no leader\r\n");
+  };
+  expect(client.ask("MULTI", "SET k 2", "EXEC").at(-1)).toBe("-CLUSTERDOWN no leader");
+  run.site.onWrite = undefined;
+  for (const wire of run.site.wires) wire.delayed = undefined;
+  expect(client.ask("MULTI", "SET k 3", "GET k", "EXEC").at(-1)).toBe("[OK 3]");
+});

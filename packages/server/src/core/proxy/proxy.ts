@@ -112,7 +112,7 @@ export class RedisProxy {
     if (nowMs - this.#memoryCheckedMs >= MEMORY_CHECK_MS) {
       this.#memoryCheckedMs = nowMs;
       this.#limitMemory();
-      if (!sites.overflow.isEmpty) for (const { upstream } of this.#clients) sites.overflow.use(upstream.target);
+      if (!sites.overflow.isEmpty) this.#checkOverflow();
     }
     if (this.#isShuttingDown && this.#clients.size === 0) {
       this.#emptySinceMs = Math.min(this.#emptySinceMs, nowMs);
@@ -187,6 +187,14 @@ export class RedisProxy {
     for (const client of this.#clients) {
       client.upstream.onSilence();
       client.resume();
+    }
+  }
+
+  /** Keeps the other nodes in use while clients are there. A client must not trust its cache while its node is silent. */
+  #checkOverflow(): void {
+    for (const { upstream } of this.#clients) {
+      const isDown = this.#shared.sites.overflow.use(upstream.target)?.isDown === true;
+      if (isDown && upstream.isCurrent && upstream.state?.isTracking === true) upstream.onClose();
     }
   }
 

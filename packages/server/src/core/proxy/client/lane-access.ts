@@ -10,7 +10,7 @@ import {
   laneIdentityOf,
 } from "../lanes/index.ts";
 import type { Peer, Target } from "../sites/index.ts";
-import { causeOf, type Frame, isError } from "../wire/index.ts";
+import { causeOf, isError } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
 import type { Upstream } from "./upstream.ts";
 
@@ -105,14 +105,14 @@ export class LaneAccess {
     lane.begin(this.#known?.tag as Uint8Array);
   }
 
-  /** Ends a request of `count` commands. The returned replies are there after `awaitReplies`. */
-  end(lane: Lane, count: number): readonly Frame[] {
+  /** Ends a request of `count` commands. Its replies are there after `awaitReplies`. */
+  end(lane: Lane, count: number): LaneRequest {
     coverageProbe("proxy: request sent on a lane");
     const request = lane.end(count, this);
     this.#requests.push(request);
     this.#inFlight += 1;
     this.#isTouchDue = true;
-    return request.replies;
+    return request;
   }
 
   /** Waits until all requests have ended. One that lacks replies then may still run. */

@@ -8,9 +8,12 @@ const SLOW_MS_MIN = 50;
 const SLOW_PER_USUAL = 4;
 const AVERAGED_ROUNDS = 8;
 const ALONE_AFTER_SLOW_ROUND = 8;
+/** A client's first round may have this many such writes. The allowance doubles with each fast round that uses it. */
+const LONG_WRITES_FIRST = 32;
 
 /** What one client's recent rounds have cost, and thus what may join its next one. */
 export class RoundCosts {
+  longWritesMax: number = LONG_WRITES_FIRST;
   #replyBytes = 0;
   #replies = 0;
   #usualMs = 0;
@@ -31,10 +34,13 @@ export class RoundCosts {
     this.#replyBytes += (bytes - this.#replyBytes) / this.#replies;
   }
 
-  onRoundEnd(tookMs: number, hasLongWrite: boolean): void {
-    if (!hasLongWrite) this.#usualMs += (tookMs - this.#usualMs) / AVERAGED_ROUNDS;
-    else if (tookMs >= Math.max(SLOW_MS_MIN, SLOW_PER_USUAL * this.#usualMs))
+  /** `fastestWriteMs` is that of all clients. It stands in for the other rounds if this client has none. */
+  onRoundEnd(tookMs: number, longWrites: number, fastestWriteMs: number): void {
+    if (longWrites === 0) this.#usualMs += (tookMs - this.#usualMs) / AVERAGED_ROUNDS;
+    else if (tookMs >= Math.max(SLOW_MS_MIN, SLOW_PER_USUAL * Math.max(this.#usualMs, fastestWriteMs))) {
       this.#longWritesAlone = ALONE_AFTER_SLOW_ROUND;
-    else if (this.#longWritesAlone > 0) this.#longWritesAlone -= 1;
+      this.longWritesMax = 2;
+    } else if (this.#longWritesAlone > 0) this.#longWritesAlone -= 1;
+    else this.longWritesMax = Math.max(this.longWritesMax, 2 * longWrites);
   }
 }

@@ -1,5 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { assert, coverageProbe, latin1Bytes, REQUEST_MS_MAX, type Slot, slot as toSlot } from "../../base/index.ts";
+import { assert, coverageProbe, REQUEST_MS_MAX, type Slot, smallBytes, slot as toSlot } from "../../base/index.ts";
 import { errorReply, slotOfKey } from "../../execution/commands/index.ts";
 import type { Exchange, ExchangeOptions, Task } from "../client/index.ts";
 import { footprintOf } from "../order/index.ts";
@@ -23,12 +23,19 @@ const ONCE_WORDS = 4;
 const BASE_MIN = 2 ** 32;
 const BASE_HIGH_BITS_MASK = 2 ** 17 - 1;
 
+/** A buffer of its own for each request would cost more than the rest of its encoding. */
+function smallLatin1(text: string): Uint8Array {
+  const bytes = smallBytes(text.length);
+  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
+  return bytes;
+}
+
 /** A request exceeds these limits only while it runs, so the session stores the error, even for a transaction. */
 const isOverLimits = (error: Frame): boolean =>
   startsWith(error, "-ERR SHERD_TRANSACTION_TOO_COSTLY:") || startsWith(error, "-ERR SHERD_VALUES_TOO_LARGE:");
 
 /** Whether the reply shows that its attempt had no effect. */
-const isRefusal = (reply: Frame | undefined): boolean =>
+export const isRefusal = (reply: Frame | undefined): boolean =>
   reply !== undefined && isError(reply) && !["INDETERMINATE", "SESSIONACKED"].includes(errorKindOf(reply) as string);
 
 /**
@@ -64,8 +71,9 @@ function sessionSlotOf(commands: readonly Command[], watchedKey?: Uint8Array): S
 
 /** The attempts of one request. It numbers them, and decides from each result whether another may follow. */
 export class Attempts {
-  /** An attempt may have taken effect, or still may. All further attempts then use its sequence number. */
-  isInDoubt = false;
+  /** The doubts about the attempts at home, and about the one on a lane, whose reply may still come. */
+  #isHomeInDoubt = false;
+  #isLaneInDoubt = false;
   /** The reason for the verdict `repeat`, if it was a node's error. */
   error: Frame | undefined;
   readonly #commands: readonly Command[];
@@ -88,6 +96,17 @@ export class Attempts {
     this.#commands = commands;
     this.#protection = protectionOf(commands);
     this.#slot = sessionSlotOf(commands, watchedKey);
+  }
+
+  /** An attempt may have taken effect, or still may. All further attempts then use its sequence number. */
+  get isInDoubt(): boolean {
+    return this.#isHomeInDoubt || this.#isLaneInDoubt;
+  }
+
+  /** Ends the attempt on a lane without a result. A late refusal may follow a missing reply. */
+  onLaneEnd(outcome: "refused" | "unanswered"): void {
+    this.#isInFlight = false;
+    this.#isLaneInDoubt = outcome === "unanswered" && this.isNumbered;
   }
 
   /** A shard runs a numbered request once, however long it takes, but a read each time. */
@@ -170,7 +189,7 @@ export class Attempts {
     const [id, number] = [session.id, `${session.sequence}`];
     const numberBulk = `$${number.length}\r\n${number}\r\n`;
     to.send(
-      latin1Bytes(
+      smallLatin1(
         `*${wordCount + ONCE_WORDS}\r\n$10\r\nSHERD.ONCE\r\n$${id.length}\r\n${id}\r\n${numberBulk}${numberBulk}`,
       ),
     );
@@ -180,7 +199,7 @@ export class Attempts {
   /** Call this first when the exchange has ended. `at` is the place of the reply to the command passed to `send`. */
   onExchangeEnd(at: number, otherAttempts: Exchange["otherAttempts"] = []): void {
     this.#isInFlight = false;
-    for (const replies of otherAttempts) this.isInDoubt ||= this.isNumbered && !isRefusal(replies[at]);
+    for (const replies of otherAttempts) this.#isHomeInDoubt ||= this.isNumbered && !isRefusal(replies[at]);
   }
 
   /**
@@ -192,7 +211,7 @@ export class Attempts {
     if (reply !== undefined && !isError(reply)) return this.#final();
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") {
-      this.isInDoubt = this.#protection !== "read";
+      this.#isHomeInDoubt = this.#protection !== "read";
       if (this.isRepeatable) return this.#repeat(undefined);
       if (this.#sessionRefusal !== undefined)
         return this.#unknown(`it cannot be repeated, because its session was refused with ${this.#sessionRefusal}`);
@@ -268,7 +287,8 @@ export class Attempts {
       coverageProbe("proxy: write in doubt resolved");
       this.#session.hasStrayAttempt = true;
     }
-    this.isInDoubt = false;
+    this.#isHomeInDoubt = false;
+    this.#isLaneInDoubt = false;
     return "final";
   }
 
@@ -278,7 +298,7 @@ export class Attempts {
   }
 
   #unknown(why: string): Verdict {
-    this.isInDoubt = true;
+    this.#isHomeInDoubt = true;
     this.#why = why;
     return "unknown";
   }

@@ -1,4 +1,4 @@
-import type { Command, Frame } from "../wire/index.ts";
+import { type Command, type Frame, startsWith } from "../wire/index.ts";
 import type { Caller } from "./caller.ts";
 
 /** A round is one command in a shard's log, which must not delay the shard's other clients for long. */
@@ -29,8 +29,9 @@ export function gather(
 
 /** Gives the client a command's final reply. */
 export function deliver(caller: Caller, command: Command, reply: Frame): void {
-  if (command.kind === "lookup") caller.costs.onLookupReply(reply.length);
-  else if (command.isAdministrative) caller.shared.sites.active?.onAdministration();
+  if (command.kind === "lookup" && !startsWith(reply, "+QUEUED")) caller.costs.onLookupReply(reply.length);
+  else if (command.isAdministrative && !startsWith(reply, "-NOPERM") && !startsWith(reply, "-NOAUTH"))
+    caller.shared.sites.active?.onAdministration();
   caller.shared.counts.commands += 1;
   caller.output.reply(command.reply ?? reply);
 }

@@ -2,6 +2,7 @@
 
 import { coverageProbe } from "../../base/index.ts";
 import {
+  CONFLICT,
   type CommandSpec,
   type ErrorReply,
   LANE_REFUSALS,
@@ -11,7 +12,17 @@ import {
 import { scriptIdOf } from "../../service/dispatch/scripts/index.ts";
 import type { Task } from "../client/index.ts";
 import { type Lane, LaneKind } from "../lanes/index.ts";
-import { type Command, elementsOf, errorKindOf, type Frame, isError, isOwnError, lineOf } from "../wire/index.ts";
+import {
+  type Command,
+  elementsOf,
+  errorKindOf,
+  type Frame,
+  isError,
+  isOwnError,
+  isRetryable,
+  lineOf,
+} from "../wire/index.ts";
+import { isRefusal } from "./attempts.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 import type { Part } from "./part.ts";
@@ -29,37 +40,35 @@ function onRefused({ lanes, shared }: Caller, error: Frame | undefined): void {
   else if (isRefusedWith(error, LANE_REFUSALS.largeReply)) lanes.stayHome();
 }
 
-/** Returns the replies to the part, or undefined if it gets no lane. */
-function sendPart({ lanes }: Caller, part: Part): readonly Frame[] | undefined {
-  const { shard, attempts, bytes } = part;
-  // EVAL_RO keeps its source on one node, where EVALSHA_RO expects it.
-  const isLocal = part.hasScript && part.commands.some(({ kind, mayWrite }) => kind === "script" && !mayWrite);
-  if (shard === NO_SHARD || isLocal || !attempts.isRepeatable) return undefined;
+function laneFor({ lanes }: Caller, part: Part): Lane | undefined {
+  const { shard, attempts, bytes, replyCount } = part;
+  if (shard === NO_SHARD || !attempts.isRepeatable) return undefined;
   const writes = part.hasScript || part.hasLongWrite ? LaneKind.scripts : LaneKind.writes;
-  const lane = lanes.find({
-    shard,
-    kind: attempts.isNumbered ? writes : LaneKind.reads,
-    commands: part.replyCount,
-    bytes,
-  });
-  if (lane === undefined) return undefined;
-  if (attempts.isNumbered) lanes.recordWrite(shard);
-  lanes.begin(lane);
-  return lanes.end(lane, part.send(lane));
+  return lanes.find({ shard, kind: attempts.isNumbered ? writes : LaneKind.reads, commands: replyCount, bytes });
 }
 
-/** Each part must have its session, and no earlier attempt. Returns false if nothing was sent. */
+/**
+ * Each part must have its session, and no earlier attempt. Returns false, and sends nothing, unless all parts get lanes.
+ * The others would have to wait for them.
+ */
 export function* attemptOnLanes(caller: Caller, parts: readonly Part[]): Task<boolean> {
-  const sent = parts.map((part) => sendPart(caller, part));
-  if (!caller.lanes.isInFlight) return false;
-  yield* caller.lanes.awaitReplies();
+  const { lanes } = caller;
+  const found = parts.map((part) => laneFor(caller, part));
+  if (found.includes(undefined)) return false;
   for (let at = 0; at < parts.length; at += 1) {
-    const part = parts[at] as Part;
-    const replies = sent[at];
-    if (replies === undefined) continue;
+    const [part, lane] = [parts[at] as Part, found[at] as Lane];
+    if (part.attempts.isNumbered) lanes.recordWrite(part.shard);
+    lanes.begin(lane);
+    part.onLane = lanes.end(lane, part.send(lane));
+  }
+  yield* lanes.awaitReplies();
+  for (const part of parts) {
+    const replies = part.onLane?.replies as Frame[];
     const reply = replies[part.replyCount - 1];
+    if (reply !== undefined) part.onLane = undefined;
     if (part.hasScript && reply !== undefined) learnScripts(caller, part.commands, reply);
-    if (reply !== undefined && REFUSALS.has(errorKindOf(reply))) part.attempts.onExchangeEnd(0);
+    if (reply === undefined) part.attempts.onLaneEnd("unanswered");
+    else if (REFUSALS.has(errorKindOf(reply))) part.attempts.onLaneEnd("refused");
     else if (part.settle(replies, 0) === "unknown") {
       yield* part.attempts.fence();
       part.giveUp();
@@ -70,16 +79,43 @@ export function* attemptOnLanes(caller: Caller, parts: readonly Part[]): Task<bo
   return true;
 }
 
+/**
+ * The home's refusal of a repetition says nothing about the attempt on a lane that was only slow, so this waits for that.
+ * Returns the lane's replies if they are a result, which then replaces the refusal.
+ */
+export function* awaitSlowLane(
+  { upstream, shared }: Caller,
+  part: Part,
+  atHome: Frame | undefined,
+): Task<Frame[] | undefined> {
+  const { onLane, attempts, replyCount } = part;
+  const isResult = (reply: Frame): boolean => !isError(reply) || (replyCount === 1 && isOwnError(reply));
+  if (onLane === undefined || !attempts.isNumbered || atHome === undefined || isResult(atHome)) return undefined;
+  const willRepeat = isRetryable(atHome, shared.sites.hasStandby) || errorKindOf(atHome) === "INDETERMINATE";
+  while (!willRepeat && onLane.replies.length < replyCount && !onLane.lane.isClosed) yield upstream.pause.wakeAtTick();
+  const reply = onLane.replies[replyCount - 1];
+  if (reply === undefined) return undefined;
+  part.onLane = undefined;
+  if (isResult(reply)) return onLane.replies;
+  if (isRefusal(reply)) attempts.onLaneEnd("refused");
+  return undefined;
+}
+
 /** A run on the only shard proves nothing for the time when there are more. */
 function learnScripts(caller: Caller, commands: readonly Command[], reply: Frame): void {
   if (!hasSeveralShards(caller) || (isError(reply) && !isRefusedWith(reply, LANE_REFUSALS.otherShards))) return;
   const { scripts } = caller.shared;
-  const results = isError(reply) ? undefined : elementsOf(reply);
-  for (const [at, { kind, spec, args }] of commands.entries()) {
-    if (kind !== "script") continue;
-    const id = scriptIdOf(spec as CommandSpec, args);
-    if (results === undefined) scripts.escalated(id, NEEDS_COORDINATOR);
-    else if (!isError(results[at] as Frame)) scripts.ranOnShard(id, OK);
+  const idOf = ({ spec, args }: Command): number => scriptIdOf(spec as CommandSpec, args);
+  if (isError(reply)) {
+    // Any of several scripts may be the cause, so none of them skips its shard, as after a conflict.
+    const ids = new Set(commands.filter(({ kind }) => kind === "script").map(idOf));
+    for (const id of ids) scripts.escalated(id, ids.size === 1 ? NEEDS_COORDINATOR : CONFLICT);
+    return;
+  }
+  const results = elementsOf(reply);
+  for (let at = 0; at < results.length; at += 1) {
+    const command = commands[at];
+    if (command?.kind === "script" && !isError(results[at] as Frame)) scripts.ranOnShard(idOf(command), OK);
   }
 }
 
@@ -133,7 +169,7 @@ export function* readOnLanes(caller: Caller, commands: readonly Command[]): Task
   if (all.some(({ lane }) => lane === undefined)) return 0;
   for (const { lane } of all) lanes.begin(lane as Lane);
   for (let at = 0; at < commands.length; at += 1) each[at]?.lane?.send((commands[at] as Command).bytes);
-  for (const reads of all) reads.replies = lanes.end(reads.lane as Lane, reads.commands);
+  for (const reads of all) reads.replies = lanes.end(reads.lane as Lane, reads.commands).replies;
   yield* lanes.awaitReplies();
   let done = 0;
   for (const reads of each) {

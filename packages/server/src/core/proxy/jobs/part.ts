@@ -2,13 +2,24 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, coverageProbe, latin1Bytes } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
 import type { Exchange } from "../client/index.ts";
-import { type Command, causeOf, elementsOf, errorFrame, errorKindOf, type Frame, isError } from "../wire/index.ts";
+import type { LaneRequest } from "../lanes/index.ts";
+import {
+  type Command,
+  causeOf,
+  elementsOf,
+  errorFrame,
+  errorKindOf,
+  type Frame,
+  isError,
+  isNil,
+} from "../wire/index.ts";
 import { Attempts, type Sink, type Verdict } from "./attempts.ts";
 import type { Caller } from "./caller.ts";
 import { GUARD, OK, QUEUED } from "./transaction.ts";
 import { isTransaction, type Unit, type WholeTransaction } from "./unit.ts";
 
 const ROUND = encodeCommand(["SHERD.ROUND"]);
+const JOINED = encodeCommand(["SHERD.ROUND", "GUARD", "JOINED"]);
 const EXEC = encodeCommand(["EXEC"]);
 const READ_LOST = errorFrame(noEffectError("CLUSTERDOWN", "The reply was lost with those of the writes around it"));
 
@@ -23,6 +34,10 @@ export class Part {
   bytes = 0;
   hasLongWrite = false;
   hasScript = false;
+  /** The part uses several shards mostly because of the order of its units. */
+  isForOrder = false;
+  /** The attempt on a lane, until its reply has been considered. */
+  onLane: LaneRequest | undefined;
   readonly #caller: Caller;
   #units: Unit[] = [];
   /** The first transaction of the current request. Its MULTI opens the request, so that the node checks the permission. */
@@ -88,7 +103,9 @@ export class Part {
       return replyCount;
     }
     if (transaction !== undefined) to.send(transaction.multi.bytes);
-    to.send(transaction === undefined ? ROUND : GUARD);
+    // Only a node that has lanes knows JOINED.
+    const guard = this.isForOrder && this.#caller.upstream.laneState !== undefined ? JOINED : GUARD;
+    to.send(transaction === undefined ? ROUND : guard);
     for (const { bytes } of this.commands) to.send(bytes);
     attempts.send(to, transaction?.exec.bytes ?? EXEC, 1);
     return replyCount;
@@ -102,8 +119,11 @@ export class Part {
     const reply = replies[at];
     if (reply !== undefined && isError(reply) && at > from) return this.#settleRefusal(reply, replies.slice(from, at));
     const verdict = attempts.judge(reply);
+    if (verdict === "final") this.onLane = undefined;
     if (verdict !== "final" || reply === undefined) return verdict;
     if (at === from) this.replies.push(reply);
+    // The node had a WATCH that the client no longer has. Nothing has run, and that WATCH is now gone.
+    else if (isNil(reply)) return "repeat";
     else this.#regroup(elementsOf(reply));
     this.#nextRequest();
     return "final";
@@ -169,6 +189,7 @@ export class Part {
   #nextRequest(): void {
     this.release();
     this.#units = [];
+    this.isForOrder = false;
     const next = this.#later?.pop();
     if (next === undefined) return;
     this.commands = [];
@@ -190,5 +211,6 @@ export class Part {
   release(): void {
     this.#attempts?.release();
     this.#attempts = undefined;
+    this.onLane = undefined;
   }
 }

@@ -37,6 +37,8 @@ class Traits {
     this.lookups += Number(kind === "lookup");
     this.bytes += bytes.length;
     this.isLong ||= kind === "longWrite";
+    // EVAL_RO keeps its source on the client's home, and may take too long for a lane of reads.
+    if (kind === "script" && !command.mayWrite) this.shard = NO_SHARD;
     if (kind !== "script" || !hasSeveralShards(caller)) return;
     const { scripts } = caller.shared;
     const id = scriptIdOf(spec as CommandSpec, args);
@@ -57,7 +59,8 @@ export class RoundPlan {
   crossShardPart: Part | undefined;
   /** The part of each command that was taken. */
   readonly partOf: Part[] = [];
-  hasLongWrite = false;
+  /** The number of units with a write that may be long. */
+  longWrites = 0;
   hasOnlyLookups = true;
   /** The number of commands that go to the coordinator only because of their order. */
   orderedCommands = 0;
@@ -87,24 +90,29 @@ export class RoundPlan {
     this.#lookupsLeft = isTracking ? 0 : caller.costs.lookupsMax;
     for (let unit = this.#peek(); unit !== undefined && this.#take(unit); unit = this.#peek());
     if (this.parts.length > 1) coverageProbe("proxy: round split by shard");
-    if (this.#order !== "yes" || this.parts[0]?.shard !== NO_SHARD) this.orderedCommands = 0;
+    const whole = this.#order === "yes" && hasSeveralShards(caller) ? this.parts[0] : undefined;
+    if (whole?.shard === NO_SHARD) whole.isForOrder = 2 * this.orderedCommands > this.partOf.length;
+    else this.orderedCommands = 0;
   }
 
   #peek(): Unit | undefined {
-    const { input, upstream } = this.#caller;
+    const { input, upstream, shared } = this.#caller;
     const next = input.peek();
     if (next?.kind !== "multi") return next !== undefined && mayJoinRound(next) ? next : undefined;
     const { state, watchedKey } = upstream;
     const mayJoin = state?.needsAuthentication === false && !state.isTracking && watchedKey === undefined;
-    return mayJoin ? peekTransaction(input) : undefined;
+    // MONITOR must show where each transaction begins and ends.
+    const isMonitored = shared.sites.probeOf(upstream.target)?.view?.lanes?.isMonitored === true;
+    return mayJoin && !isMonitored ? peekTransaction(input) : undefined;
   }
 
   #take(unit: Unit): boolean {
     const caller = this.#caller;
     const next = this.#next;
     next.read(caller, unit);
-    const isSlow = (next.isLong || this.hasLongWrite) && !caller.costs.areLongWritesShort;
+    const isSlow = (next.isLong || this.longWrites > 0) && !caller.costs.areLongWritesShort;
     if (next.lookups > this.#lookupsLeft || (isSlow && this.partOf.length > 0)) return false;
+    if (next.isLong && this.longWrites >= caller.costs.longWritesMax) return false;
     this.#bytes += next.bytes;
     if (this.partOf.length >= BATCH_COMMANDS_MAX || (this.#bytes > BATCH_BYTES_MAX && this.partOf.length > 0))
       return false;
@@ -122,12 +130,16 @@ export class RoundPlan {
     if (isTransaction(unit)) coverageProbe("proxy: transaction in a round");
     if (shard !== NO_SHARD && !isSlow) this.orderedCommands += count;
     this.#lookupsLeft -= next.lookups;
-    this.hasLongWrite ||= next.isLong;
+    this.longWrites += Number(next.isLong);
     this.hasOnlyLookups &&= next.lookups === count;
-    // The least share keeps the average from decaying to a subnormal number, with which arithmetic is slow.
-    const share = shard === NO_SHARD ? 1 : Number.EPSILON;
-    if (hasSeveralShards(caller)) caller.crossShardShare += (share - caller.crossShardShare) / AVERAGED_UNITS;
+    if (hasSeveralShards(caller)) this.#countUnit(shard === NO_SHARD);
     return true;
+  }
+
+  #countUnit(isCrossShard: boolean): void {
+    // The least share keeps the average from decaying to a subnormal number, with which arithmetic is slow.
+    const share = isCrossShard ? 1 : Number.EPSILON;
+    this.#caller.crossShardShare += (share - this.#caller.crossShardShare) / AVERAGED_UNITS;
   }
 
   /** Only a lane shows whether a script stays in its shard. Without one, it would be a barrier forever. */
@@ -164,7 +176,11 @@ export class RoundPlan {
     let part: Part | undefined;
     for (const each of this.parts) if (each.shard === shard) part = each;
     this.#hasBarrier ||= this.#next.mayLeaveShard;
-    if (this.#hasBarrier && this.parts.length > Number(part !== undefined)) return undefined;
+    if (this.#hasBarrier && this.parts.length > Number(part !== undefined)) {
+      // Some scripts never earn trust, such as those whose text changes with each call.
+      this.#countUnit(true);
+      return undefined;
+    }
     if (part === undefined) return this.#newPart(shard);
     return this.#fits(part, shard) ? part : undefined;
   }

@@ -7,7 +7,7 @@ import type { Task } from "../client/index.ts";
 import type { Command, Frame } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
-import { attemptOnLanes } from "./lane-attempts.ts";
+import { attemptOnLanes, awaitSlowLane } from "./lane-attempts.ts";
 import { Part } from "./part.ts";
 import type { RoundPlan } from "./round-plan.ts";
 import { NO_SHARD } from "./shards.ts";
@@ -60,7 +60,8 @@ function* attempt(
   let failed: Part | undefined;
   let from = 0;
   for (const [at, part] of parts.entries()) {
-    const verdict = part.settle(exchange.replies, from, exchange.otherAttempts);
+    const late = part.onLane && (yield* awaitSlowLane(caller, part, exchange.replies[from + part.replyCount - 1]));
+    const verdict = late ? part.settle(late, 0) : part.settle(exchange.replies, from, exchange.otherAttempts);
     from += counts[at] as number;
     if (verdict === "repeat") failed = part;
     if (verdict !== "unknown") continue;
@@ -77,7 +78,7 @@ export function* runRound(caller: Caller, plan: RoundPlan): Task {
   const fromMs = shared.env.monotonicMs();
   yield* runParts(caller, parts);
   if (crossShardPart !== undefined) yield* runParts(caller, [crossShardPart]);
-  costs.onRoundEnd(shared.env.monotonicMs() - fromMs, plan.hasLongWrite);
+  costs.onRoundEnd(shared.env.monotonicMs() - fromMs, plan.longWrites, shared.order.fastestWriteMs);
   shared.counts.orderedCommands += plan.orderedCommands;
   for (const { replies } of parts) replies.reverse();
   crossShardPart?.replies.reverse();

@@ -94,7 +94,7 @@ class Transaction {
       else if (isExec && command !== batch.at(-1)) deliver(this.#caller, command, QUEUED);
       else deliver(this.#caller, command, isExec && this.#isAborted ? ABORTED : error);
     }
-    if (this.#link !== undefined) upstream.drop();
+    if (this.#link !== undefined || upstream.watchedKey !== undefined) upstream.drop();
     if (batch.at(-1) !== this.#multi) this.#abort();
     if (isExec || nameOf(batch.at(-1)) === "discard") this.#end(true);
   }

@@ -7,7 +7,7 @@ import { type Frame, Link, type LinkHandler } from "../wire/index.ts";
 const LANE_COMMANDS_MAX = 1_024;
 /** The size of a lane's requests in flight. */
 export const LANE_BYTES_MAX: number = 1024 * 1024;
-/** A batch of reads ends early once its replies are larger, because its client may not be reading. */
+/** A lane is closed once the replies to one batch of reads are larger, because the rest would hold up all its clients. */
 const HELD_BYTES_MAX = 2 * LANE_BYTES_MAX;
 /**
  * A lane has stalled after this long without a byte, or after some times its usual silence. Its requests then go home,
@@ -17,18 +17,19 @@ const STALL_MS_MIN = 260;
 const STALL_MS_MAX = 1_000;
 const STALL_PER_USUAL_SILENCE = 3;
 const AVERAGED_SILENCES = 8;
-/** A stalled lane is closed after this further time. */
-const CLOSE_AFTER_MS = 1_000;
+/** A stalled lane is closed when its leader stops serving, or else after this long, unless clients are paused. */
+const SILENCE_MS_MAX = 5_000;
+const HANDSHAKE_MS_MAX = 1_000;
 
 export interface LaneWaiter {
-  /** The request has all its replies, or will get no more. In the second case, its lane was silent for `silentMs`. */
+  /** The request has all its replies, or its lane has closed or stalled after a silence of `silentMs`. */
   onRequestEnd(request: LaneRequest, silentMs: number): void;
 }
 
 /** The commands of one client that were sent together. */
 export interface LaneRequest {
   readonly lane: Lane;
-  /** There are fewer than expected if they are too large, or the lane has stalled or closed. The commands may then still run. */
+  /** Some are missing if the lane has closed, and come later if it has stalled. The commands may then still run. */
   readonly replies: Frame[];
   heldBytes: number;
   /** It is undefined once the request has ended. A waiter that gives up must clear it. */
@@ -129,12 +130,18 @@ export class Lane implements LinkHandler {
     const stallMs = Math.min(STALL_MS_MAX, Math.max(STALL_MS_MIN, STALL_PER_USUAL_SILENCE * this.#usualSilenceMs));
     // The memory of a reply that nobody waits for is charged to no client.
     const isWasteful = this.#first.waiter === undefined && this.#link.bufferedBytes > LANE_BYTES_MAX;
-    if (isWasteful || this.#silentMs >= stallMs + CLOSE_AFTER_MS) this.close();
+    if (isWasteful || this.#isDead(this.#silentMs)) this.close();
     else if (this.isUsable && this.#silentMs >= stallMs) {
       coverageProbe("proxy: lane stalled");
       this.#isStalled = true;
       this.#endRequests();
     }
+  }
+
+  #isDead(silentMs: number): boolean {
+    if (!this.isReady) return silentMs >= HANDSHAKE_MS_MAX;
+    const { view } = this.leader;
+    return this.#isStalled && (view === undefined || (view.lanes !== undefined && silentMs >= SILENCE_MS_MAX));
   }
 
   close(): void {
@@ -160,11 +167,9 @@ export class Lane implements LinkHandler {
     if (request === undefined) return this.close();
     this.load -= 1;
     request.repliesLeft -= 1;
-    if (request.waiter !== undefined) {
-      request.replies.push(frame);
-      request.heldBytes += frame.length;
-    }
-    if (request.repliesLeft > 0) return request.heldBytes > HELD_BYTES_MAX ? this.#endRequest(request, 0) : undefined;
+    request.replies.push(frame);
+    request.heldBytes += frame.length;
+    if (request.repliesLeft > 0) return request.heldBytes > HELD_BYTES_MAX ? this.close() : undefined;
     this.#bytes -= request.bytes;
     this.#first = request.next;
     request.next = undefined;

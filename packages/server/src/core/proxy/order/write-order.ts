@@ -64,6 +64,10 @@ export class WriteOrder {
   #fastestWriteMs = 0;
   #fastestInTickMs: number = Number.POSITIVE_INFINITY;
 
+  get fastestWriteMs(): number {
+    return this.#fastestWriteMs;
+  }
+
   /** A client that has had no reply for this long needs a claim. */
   get overdueMs(): number {
     return Math.max(OVERDUE_MS_MIN, OVERDUE_PER_FASTEST_WRITE * this.#fastestWriteMs);

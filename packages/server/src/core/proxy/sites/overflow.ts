@@ -15,7 +15,7 @@ interface Home {
   limitedMs: number;
 }
 
-/** Gives clients a home on other nodes while the proxy's node is short of connections. A client then stays there. */
+/** Gives clients a home on other nodes while the proxy's node is full. A client then stays there. */
 export class Overflow {
   readonly #homes: Map<Target, Home> = new Map();
   /** The recent refusals by node id, each with the view that it has proved wrong. */
@@ -37,12 +37,12 @@ export class Overflow {
     return home?.peer;
   }
 
-  /** Returns the node for a new connection, which is `preferred` unless another has more room. */
+  /** Returns the node for a new connection, which is `preferred` unless that is full. Moving earlier would break CLIENT TRACKING REDIRECT. */
   homeInsteadOf(preferred: Target): Target {
     const { site, address } = preferred;
     const view = site.choice.viewOf(address);
     const room = this.#roomOf(view);
-    if (view === undefined || room === ROOM.ample) return preferred;
+    if (view === undefined || room > ROOM.none) return preferred;
     const peers = this.#peersOf(preferred).filter((peer) => !isLimited(peer.view, view));
     const most = Math.max(room, ...peers.map((peer) => this.#roomOf(peer.view)));
     if (most === room) return preferred;
@@ -78,8 +78,10 @@ export class Overflow {
       const { peers, choice } = target.site;
       home.idleMs += elapsedMs;
       home.limitedMs = isLimited(peer.view, choice.current?.view) ? home.limitedMs + elapsedMs : 0;
-      const hasFailed = Math.max(peer.downMs, home.limitedMs) >= PATIENCE_MS || peers.use(peer.probe.name) !== peer;
-      if (hasFailed || home.idleMs >= PEER_IDLE_MS) this.#homes.delete(target);
+      // As for the proxy's node, a move closes subscribers, so it needs a better node and spares one that is only busy.
+      const isBusy = choice.current?.view?.busyNodes?.includes(target.nodeId) === true;
+      const hasFailed = Math.max(peer.downMs, home.limitedMs) >= PATIENCE_MS && choice.isServing && !isBusy;
+      if (hasFailed || home.idleMs >= PEER_IDLE_MS || peers.use(peer.probe.name) !== peer) this.#homes.delete(target);
     }
     return this.#homes.size < size;
   }

@@ -37,10 +37,14 @@ export class Peer implements ProbeOwner {
     return view.notServing.length === 0 && view.isMapCurrent && this.#owner.accepts(view) ? view : undefined;
   }
 
+  get isDown(): boolean {
+    return this.downMs >= PATIENCE_MS;
+  }
+
   /** The first question may still get its answer. */
   get isPending(): boolean {
     const { view, failure, earlierFailure } = this.probe;
-    return (view ?? failure ?? earlierFailure) === undefined && this.downMs < PATIENCE_MS;
+    return (view ?? failure ?? earlierFailure) === undefined && !this.isDown;
   }
 
   tick(elapsedMs: number): void {

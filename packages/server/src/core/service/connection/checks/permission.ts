@@ -80,8 +80,7 @@ export function checkPermission(
   if (denial === undefined) return undefined;
   const context = client.transaction?.isInMulti === true ? "multi" : "toplevel";
   const entry = { ...denial, context, userName: user.name, client: describeClient(client) } as const;
-  // A proxy repeats a lane's command over its client's own connection, where the denial is logged.
-  if (client.lane === undefined) shared.access.log.add(entry, shared.serverInfo.wallMs());
+  shared.access.log.add(entry, shared.serverInfo.wallMs());
   return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
 }
 

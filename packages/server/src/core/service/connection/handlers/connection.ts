@@ -27,6 +27,7 @@ function reset(client: Client, { access, pubsub, monitors, tracking }: SharedSta
   client.atomicMultiKeyCommands = undefined;
   client.orderedPipelines = undefined;
   client.redirect = client.isOnClusterPort;
+  client.lane = undefined;
   client.selectFailed = false;
   client.isStandbyWriter = false;
   client.readsArchive = false;

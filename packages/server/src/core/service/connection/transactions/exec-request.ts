@@ -32,7 +32,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   readonly #admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined;
   /** A proxy has made this transaction of its client's commands. The statistics and logs show those, and no EXEC. */
   isRound = false;
-  /** The commands use different shards, but none of them uses several. */
+  /** A proxy has combined commands for different shards, none of which uses several. */
   combinesShards = false;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
@@ -74,7 +74,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   }
 
   override get spansShardsForOrder(): boolean {
-    return this.isRound && this.combinesShards;
+    return this.combinesShards;
   }
 
   get #onlyCommand(): QueuedCommand | undefined {

@@ -75,6 +75,8 @@ export class Multi {
   aborted = false;
   /** SHERD.ROUND has reported that a WATCH was lost. */
   hasLostWatch = false;
+  /** A proxy has made it of several commands and transactions, in order to keep their order. */
+  isJoined = false;
   /** The internal command that carries the transaction. Its variant says whether it reads, writes, or may add data. */
   spec: CommandSpec = transactions.read;
   /** The transaction's first key. Its slot gets the multi-slot flag if other keys are in other slots. */

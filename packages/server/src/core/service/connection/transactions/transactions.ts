@@ -229,6 +229,10 @@ export class Transactions implements TransactionState {
     }
     const isGuard = guard !== undefined && word(guard) === "guard" && rest.length === 0;
     if (isGuard && watchLost === undefined) return OK;
+    if (isGuard && key === undefined && word(watchLost as Uint8Array) === "joined") {
+      (this.#multi as Multi).isJoined = true;
+      return OK;
+    }
     const isLost = isGuard && key !== undefined && word(watchLost as Uint8Array) === "watch-lost";
     const error = isLost ? this.#loseWatch(this.#multi as Multi, key) : SYNTAX_ERROR;
     if (error !== undefined) this.abort();
@@ -450,7 +454,8 @@ export class Transactions implements TransactionState {
       admission,
     );
     request.isRound = isRound;
-    request.combinesShards = multi.crossSlotError !== undefined && !multi.needsCoordinator;
+    request.combinesShards =
+      (isRound || multi.isJoined) && multi.crossSlotError !== undefined && !multi.needsCoordinator;
     if (isRound && !isCoordinated && multi.combinesSlots && !this.#isOrdered) node.pathCounts.splittableRounds += 1;
     request.selects = multi.selects;
     if (multi.publishes) request.pubsub = node.pubsub;

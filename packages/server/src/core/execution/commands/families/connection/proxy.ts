@@ -131,7 +131,7 @@ export const proxyCommands: Readonly<
     name: "sherd.via",
     syntax: "SHERD.VIA token [ADDRESS host:port] [PASSWORD] [WRITTEN] [SHARD shard] [ORDER <NO | SLOT>] [LANE shard]",
     summary:
-      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted. After WRITTEN, WAIT asks all shards, and after SHARD that one too. ORDER replaces the cluster's `ordered-pipelines`. After LANE, requests that need another shard or node get MOVED.",
+      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted. After WRITTEN, WAIT asks all shards, and after SHARD that one too. ORDER replaces the cluster's `ordered-pipelines`. After LANE, a request is refused with MOVED instead of being forwarded or coordinated.",
     arity: -2,
   }),
   for: defineCommand("proxy", {
@@ -145,9 +145,9 @@ export const proxyCommands: Readonly<
   round: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.round",
-    syntax: "SHERD.ROUND [GUARD [WATCH-LOST key]]",
+    syntax: "SHERD.ROUND [GUARD [WATCH-LOST key | JOINED]]",
     summary:
-      "Starts a transaction that needs no permission and ignores WATCH. With GUARD it follows MULTI, and starts a failed transaction if MULTI was refused. With WATCH-LOST, the key counts as changed.",
+      "Starts a transaction that needs no permission and ignores WATCH. With GUARD it follows MULTI, and starts a failed transaction if MULTI was refused. With WATCH-LOST, the key counts as changed. JOINED says that the transaction combines several.",
     arity: -1,
   }),
   openSlot: defineCommand("proxy", {
