@@ -8,7 +8,7 @@ import { COMMAND_LOADS, fillSessions } from "./loads.ts";
 import { openQueues } from "./queues.ts";
 import { type Measurement, NODES_PER_SHARD } from "./results.ts";
 import type { Route, Row } from "./rows.ts";
-import { takeSample, underLoad } from "./sampling.ts";
+import { steadyRate, takeSample, underLoad } from "./sampling.ts";
 
 export interface Plan {
   readonly rows: readonly Row[];
@@ -31,7 +31,7 @@ const APPLICATIONS_PER_SHARD = 2;
 const WARM_UP_WINDOW = 4;
 const WARM_UP_SAMPLES_MAX = 12;
 /** Queues and batches adapt to the limit for this share of the measured time, before that begins. */
-const SETTLING_SHARE = 0.25;
+const SETTLING_SHARE = 1 / 3;
 /** A short sample can overlap one more period of the limit. Beyond this share of it, the limit is not in force. */
 const NODE_BUSY_MAX = 1.2;
 
@@ -56,17 +56,20 @@ async function measureRow(row: Row, { cluster, limits, proxies, isCold }: Target
   const proxyIds = proxies.map(({ pid }) => pid);
   const open = row.load === "bullmq" ? openQueues : COMMAND_LOADS[row.load];
   const atStart = await requestsOf(cluster);
-  return underLoad(await open(row, nodes.length, ports), plan.signal, async (rateOver) => {
+  const workload = await open(row, nodes.length, ports);
+  return underLoad(workload, plan.signal, async (rateOver) => {
     const stepSeconds = ((isCold ? 2 : 1) * plan.warmUpSecondsMax * nodes.length) / WARM_UP_SAMPLES_MAX;
     const { isLevel } = await untilLevel(() => rateOver(stepSeconds), WARM_UP_WINDOW, WARM_UP_SAMPLES_MAX);
     // The nodes are scraped outside the limit, because a scrape would use a noticeable part of it.
     const before = await requestsOf(cluster);
     limits.impose(cluster.pids, plan.share);
     const sample = await rateOver(plan.seconds * SETTLING_SHARE)
-      .then(() => takeSample(() => rateOver(plan.seconds), cluster.pids, proxyIds, plan.share))
+      .then(() =>
+        takeSample(() => steadyRate(rateOver, plan.seconds, workload.callers), cluster.pids, proxyIds, plan.share),
+      )
       .finally(() => limits.lift());
     const after = await requestsOf(cluster);
-    if (sample.perSecond === 0) throw new Error(`no operation has completed in ${plan.seconds} s: raise --seconds`);
+    if (sample.perSecond === 0) throw new Error("no operation has completed under the limit");
     if (Math.max(...sample.nodesBusy) > NODE_BUSY_MAX) throw new Error("the kernel has not enforced the CPU limit");
     if (shards === 1 && after.coordinated > atStart.coordinated)
       throw new Error(`the coordinator has run ${after.coordinated - atStart.coordinated} requests for a single shard`);

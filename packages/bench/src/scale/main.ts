@@ -2,7 +2,7 @@
  * Measures clusters of several sizes on one host, with each node's main thread limited to a part of a core.
  * docs/inside/benchmarks.md describes the options.
  *
- *   npm run bench -- scale [--nodes 3,6,12] [--rows NAME,...] [--share 0.12] [--seconds 8] [--warm-up 2]
+ *   npm run bench -- scale [--nodes 3,6,12] [--rows NAME,...] [--share 0.12] [--seconds 6] [--warm-up 2]
  *                          [--publish scale | --out DIRECTORY]
  */
 import { inspect, parseArgs } from "node:util";
@@ -25,7 +25,7 @@ const { values } = parseArgs({
     nodes: { type: "string", default: "3,6,12" },
     rows: { type: "string" },
     share: { type: "string", default: "0.12" },
-    seconds: { type: "string", default: "8" },
+    seconds: { type: "string", default: "6" },
     "warm-up": { type: "string", default: "2" },
     publish: { type: "string" },
     out: { type: "string" },

@@ -25,7 +25,7 @@ function rateOf(cell: Cell | undefined): string {
 }
 
 const conditionsOf = ({ seconds, share, version, machine }: Cell): string =>
-  `for ${seconds} s each at ${share} of a core per node, with sherd ${version}, Node ${machine.node}, on ${machine.processors} cores (${machine.model})`;
+  `for at least ${seconds} s each at ${share} of a core per node, with sherd ${version}, Node ${machine.node}, on ${machine.processors} cores (${machine.model})`;
 
 export function capacityBlockOf(results: Results): string {
   const all = Object.values(results);

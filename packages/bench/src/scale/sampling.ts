@@ -9,6 +9,11 @@ import type { Sample } from "./results.ts";
 /** An operation that is still in flight this long after the end of its load counts as lost. */
 const DRAIN_MS_MAX = 30_000;
 
+/** Replies come in bursts, so a rate is steady only after each caller has completed several operations. */
+const OPERATIONS_PER_CALLER_MIN = 5;
+/** A slow row is measured at most this many times as long, which bounds the time of a run. */
+const EXTENSION_MAX = 3;
+
 /** Waits while the load runs, and returns its operations per second. */
 export type RateOver = (seconds: number) => Promise<number>;
 
@@ -47,6 +52,14 @@ export async function underLoad<Result>(
     isOver = true;
     await inTime(workload.close(), "the clients have not closed");
   }
+}
+
+/** Returns the rate over `secondsMin`, or over a longer time if few operations complete. */
+export async function steadyRate(rateOver: RateOver, secondsMin: number, callers: number): Promise<number> {
+  const first = await rateOver(secondsMin);
+  const seconds = Math.min((OPERATIONS_PER_CALLER_MIN * callers) / first, EXTENSION_MAX * secondsMin);
+  const more = seconds - secondsMin;
+  return more > 0 ? (first * secondsMin + (await rateOver(more)) * more) / seconds : first;
 }
 
 /** The fields are user, nice, system, idle, iowait, irq, softirq and steal. */

@@ -4,7 +4,7 @@ import { pagesOf } from "../pages/render.ts";
 import { Counters } from "./loads.ts";
 import type { Cell } from "./results.ts";
 import { chooseRows } from "./rows.ts";
-import { underLoad } from "./sampling.ts";
+import { steadyRate, underLoad } from "./sampling.ts";
 
 const cell = (row: string, nodes: number, perSecond: number, more: Partial<Cell> = {}): [string, Cell] => [
   `${row} ${nodes}`,
@@ -60,6 +60,16 @@ test.each([
   const measuring = underLoad(workload, signal, (rateOver) => (waits ? rateOver(1) : Promise.resolve(0)));
   await expect(measuring).rejects.toThrow("TRYAGAIN");
   expect(workload.close).toHaveBeenCalledOnce();
+});
+
+test.each([
+  [100, [6], 100],
+  [50, [6, 4], 66],
+  [0, [6, 12], 60],
+])("a row that begins at %i/s is measured for %j seconds", async (first, intervals, rate) => {
+  const taken: number[] = [];
+  expect(await steadyRate((seconds) => Promise.resolve(taken.push(seconds) === 1 ? first : 90), 6, 100)).toBe(rate);
+  expect(taken).toEqual(intervals);
 });
 
 test("rows are chosen by name, load or route", () => {
