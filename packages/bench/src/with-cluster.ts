@@ -3,6 +3,7 @@ import { totalmem } from "node:os";
 import { join } from "node:path";
 import { type ClusterSpec, ProcessCluster, printedPlan } from "@sherd/testkit";
 import { MEMORY_BUDGET_BYTES_MIN } from "sherd/core/base";
+import { needlessCoordination } from "./coordinator-use.ts";
 
 interface ClusterOptions {
   readonly nodes?: number;
@@ -13,6 +14,8 @@ interface ClusterOptions {
   readonly directory?: string | undefined;
   /** The path of another build's `bin/sherd.cjs`. */
   readonly cli?: string;
+  /** The run adds a shard to its only one. Any other run with one shard fails if its load uses the coordinator. */
+  readonly reshards?: boolean;
   /** Additional arguments for each node. */
   readonly args?: readonly string[];
 }
@@ -37,6 +40,9 @@ export async function withCluster<Result>(
   try {
     await cluster.startAll();
     const result = await use(cluster);
+    const isChecked = shards === 1 && cli === undefined && options.reshards !== true;
+    const faults = isChecked ? await needlessCoordination(cluster) : [];
+    if (faults.length > 0) throw new Error(faults.join("\n"));
     await Promise.all(cluster.names.map((name) => cluster.terminate(name)));
     return result;
   } catch (error) {

@@ -1,4 +1,5 @@
 import { BROKEN_LINKS, playBrokenLinks, SPARSE_LINKS } from "./broken-links/index.ts";
+import { CONVOYS, playConvoys } from "./convoys.ts";
 import { CUT_OFF, playCutOff } from "./cut-off/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
@@ -29,6 +30,7 @@ type Driver = (world: World, options: DriverOptions) => number;
  */
 export const DRIVERS: Readonly<Record<string, Driver>> = {
   [BROKEN_LINKS]: playBrokenLinks,
+  [CONVOYS]: playConvoys,
   [CUT_OFF]: playCutOff,
   [FAILED_COMMANDS]: playFailedCommands,
   [FAULTY_DISKS]: playFaultyDisks,

@@ -413,6 +413,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     "some links stay broken, and every node that reaches a quorum within one relay must serve meanwhile",
   ),
   "cut-off": scripted("a node loses its peers but not its clients, or only seems to"),
+  convoys: scripted("cross-shard transactions lock a busy key, and the coordinator must fall idle after them"),
   preset: scripted("a cluster is created with a preset, and a node joins it, restarts and is cut off"),
   "poor-links": scripted(
     "links flap, lose packets or are slow, and only a node that is worse off than the others must stop leading",

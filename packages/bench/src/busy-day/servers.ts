@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { memoryMib, type NodeSpec, type ProcessCluster } from "@sherd/testkit";
+import { needlessCoordination } from "../coordinator-use.ts";
 import { dropFromPageCache } from "../large/files.ts";
 import { firstReplyMs } from "../large/first-reply.ts";
 import { kvrocks as largeKvrocks, type Server as Process } from "../large/servers.ts";
@@ -12,7 +13,7 @@ export interface Server extends Ports {
   processIds(): number[];
   /** Ends all processes, and starts them with none of their data in the page cache. Resolves when a write succeeds. */
   restart(): Promise<void>;
-  /** Describes the elections and the excess memory since the last start. */
+  /** Describes the elections, the excess memory and the use of the coordinator since the last start. */
   faults(): Promise<string[]>;
 }
 
@@ -42,9 +43,11 @@ class SherdServer implements Server {
   otherPort = 0;
   readonly #cluster: ProcessCluster;
   readonly #budgetMib: number;
+  readonly #isOwnBuild: boolean;
   #termsAtStart = new Map<string, number>();
 
-  constructor(cluster: ProcessCluster, budgetMib: number) {
+  constructor(cluster: ProcessCluster, budgetMib: number, isOwnBuild: boolean) {
+    this.#isOwnBuild = isOwnBuild;
     this.#cluster = cluster;
     this.#budgetMib = budgetMib;
   }
@@ -86,7 +89,7 @@ class SherdServer implements Server {
     for (const [group, term] of await this.#terms()) {
       if (term !== this.#termsAtStart.get(group)) faults.push(`the ${group} has had an election`);
     }
-    return faults;
+    return this.#isOwnBuild ? [...faults, ...(await needlessCoordination(cluster))] : faults;
   }
 
   async #terms(): Promise<Map<string, number>> {
@@ -108,7 +111,7 @@ export function sherd(budgetMib: number, other?: Build): System {
     version: sherdVersion(other?.cli),
     run: (directory, use) =>
       withCluster({ directory, preset: "redis", ...options }, async (cluster) => {
-        const server = new SherdServer(cluster, budgetMib);
+        const server = new SherdServer(cluster, budgetMib, other === undefined);
         await server.findLeader();
         await use(server);
       }),

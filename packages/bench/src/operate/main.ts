@@ -37,10 +37,13 @@ const run = new Run(values.data, { keys, writesPerSecond }, wholeNumber("memory-
 const chosen = STEPS.filter((step) => only?.includes(step) ?? !run.has(step));
 if (chosen.length > 0) {
   const args = ["--memory-mib", `${run.state.memoryMib}`];
-  await withCluster({ directory: join(run.directory, "sherd"), shards: 1, replicas: 1, args }, async (cluster) => {
-    const steps = new Steps(run, cluster);
-    for (const step of chosen) await steps.perform(step);
-  });
+  await withCluster(
+    { directory: join(run.directory, "sherd"), shards: 1, replicas: 1, reshards: true, args },
+    async (cluster) => {
+      const steps = new Steps(run, cluster);
+      for (const step of chosen) await steps.perform(step);
+    },
+  );
 }
 output.print(run.report());
 output.finish();

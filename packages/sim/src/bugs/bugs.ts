@@ -5,6 +5,7 @@ import { blobBugs } from "./blob-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { clockBugs } from "./clock-bugs.ts";
+import { convoyBugs } from "./convoy-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { cutOffBugs } from "./cut-off-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
@@ -474,6 +475,7 @@ export const bugs: readonly Bug[] = [
   ...failedCommandBugs,
   ...cutOffBugs,
   ...presetBugs,
+  ...convoyBugs,
   ...fenceBugs,
   ...applyingBugs,
   ...idleWorkerBugs,

@@ -40,7 +40,7 @@ test("a read between an escalated write and a write that waits for admission cau
     scenario.runFor(delayMs);
     send(["append", "a", "2"], ["mget", "{b}1", "{b}2", "{b}3"], ["append", "a", "3"]);
     scenario.waitUntil("all replies", () => unanswered === 0);
-    const isEscalated = reached.has("connection: escalated request sent to the coordinator");
+    const isEscalated = reached.has("locks: request waits for the release");
     if (isEscalated && reached.has("admission: work passes a waiting write")) cases += 1;
   }
   expect(cases).toBeGreaterThan(0);

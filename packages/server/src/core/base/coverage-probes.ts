@@ -18,6 +18,8 @@ export const COVERAGE_PROBES = [
   "btree: page numbers wrap around",
   "btree: page number is occupied",
   "btree: page numbers jump",
+  "locks: conflicts fall back to the coordinator",
+  "locks: request waits for the release",
   "replica: append deferred",
   "replica: entries pinned for a peer without a snapshot",
   "replica: writes slowed for a lagging peer",

@@ -24,6 +24,7 @@ import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import { type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
+import type { LockConflicts } from "./lock-conflicts.ts";
 import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
 import type { PeerClientsApi } from "./peer-clients.ts";
 import type { NumberedPubSubApi } from "./pubsub/index.ts";
@@ -102,9 +103,11 @@ export interface NodeApi {
   readonly meter: Pick<WorkMeter, "add">;
   /**
    * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. The caller must send a
-   * request here if a shard has answered it with NEEDS_COORDINATOR. `redirect` and `allowStale` are ignored.
+   * request here if a shard has answered it with NEEDS_COORDINATOR, unless `lockConflicts` lets it retry.
+   * `redirect` and `allowStale` are ignored.
    */
   coordinate(request: Request, reason?: CoordinationReason): void;
+  readonly lockConflicts: Pick<LockConflicts, "mayRetry" | "awaitRelease" | "resolve">;
   /** The coordinator has recently reported that it is the cluster's bottleneck. */
   readonly isCoordinatorSaturated: boolean;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */

@@ -59,6 +59,7 @@ export {
   type KeyChanges,
 } from "./key-changes/index.ts";
 export { ListingScope } from "./listing-scope/listing-scope.ts";
+export { FALLBACK_IDLE_MS, FALLBACK_PERIOD_BATCHES, LOCK_RETRIES_MAX, LockConflicts } from "./lock-conflicts.ts";
 export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";
 export { movedTo } from "./moved.ts";
 export { LinkRecord, NetworkMonitor, ProcessStalls } from "./network-health/index.ts";

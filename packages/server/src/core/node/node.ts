@@ -55,6 +55,7 @@ import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
+import { LockConflicts } from "./lock-conflicts.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NodeOptions } from "./options.ts";
 import type { PeerClientsApi } from "./peer-clients.ts";
@@ -94,6 +95,7 @@ export class Node implements NodeApi {
   readonly recovery: RecoveryAgent;
   readonly archive: ArchiveSource;
   readonly loadGuard: LoadGuard;
+  readonly lockConflicts: LockConflicts = new LockConflicts(this);
   requestLimits: RequestLimits;
 
   constructor(options: NodeOptions) {

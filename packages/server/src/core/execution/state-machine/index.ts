@@ -149,6 +149,7 @@ export {
   type KeyScanReply,
   type KeyScanRequest,
   keyReadOf,
+  LAST_BATCH,
   NO_POLL_ID,
   RANDOM_KEY,
   SHARD_KEYS,

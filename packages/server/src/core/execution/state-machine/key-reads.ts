@@ -41,7 +41,8 @@ function read(name: string, opcode: number): CommandSpec {
 export const KEY_SCAN: CommandSpec = read("keys.page", Opcode.keyScan);
 /**
  * Returns the number of keys that the shard has in the request's database. With ALL_DATABASES as its argument, it
- * returns the counts of every database (`encodeDatabaseCounts`).
+ * returns the counts of every database (`encodeDatabaseCounts`). With LAST_BATCH, it returns the counter of the shard's
+ * last cross-shard batch. In each case, it first waits for the batch that holds locks.
  */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
 /**
@@ -99,7 +100,9 @@ export const decodeLastSlot = (bytes: Uint8Array): number => u16At(bytes, 0);
 /** The optional argument of SLOT_STATS. */
 export const WITHOUT_SIZES: Uint8Array = new Uint8Array(0);
 
-/** The optional argument of SHARD_KEYS. Releases before 0.3.0 reply to it with an error. */
+/** An optional argument of SHARD_KEYS. Releases before 0.9.0 reply to it with an error. */
+export const LAST_BATCH: Uint8Array = Uint8Array.of(2);
+/** An optional argument of SHARD_KEYS. Releases before 0.3.0 reply to it with an error. */
 export const ALL_DATABASES: Uint8Array = Uint8Array.of(1);
 
 /** The number of keys that a shard has in one database, and how many of them have a TTL. */
@@ -182,7 +185,8 @@ export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): 
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === KEY_WAIT) return isValidKeyWait(args);
-  if (spec === SHARD_KEYS && args.length === 1) return args[0]?.length === 1 && args[0][0] === ALL_DATABASES[0];
+  if (spec === SHARD_KEYS && args.length === 1)
+    return args[0]?.length === 1 && (args[0][0] === ALL_DATABASES[0] || args[0][0] === LAST_BATCH[0]);
   if (spec === SLOT_KEYS && args.length === 1) return args[0]?.length === 2;
   if (spec === EXPORT_ROWS)
     return args.length === 1 && tryDecode(TRANSFER_STEP_CODEC, args[0] as Uint8Array) !== undefined;

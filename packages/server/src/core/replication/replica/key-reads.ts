@@ -39,6 +39,7 @@ import {
   KEY_SCAN,
   KEY_WAIT,
   type KeyScanRequest,
+  LAST_BATCH,
   type LockingBatch,
   RANDOM_KEY,
   SEARCH,
@@ -141,6 +142,8 @@ export class KeyReads {
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
     if (spec === SEARCH || spec === INDEX_STATUS || spec === INDEX_STATE)
       return this.#readIndex(spec, args, clockMs, done);
+    if (spec === SHARD_KEYS && args[0]?.[0] === LAST_BATCH[0])
+      return done(integer(this.#replica.stateMachine.lastBatch?.counter ?? 0), false);
     const database = databaseOf(at);
     const now = this.#nowIn(database, clockMs);
     if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);

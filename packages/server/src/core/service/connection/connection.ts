@@ -174,7 +174,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#schedule();
   }
 
-  /** The shard could not run the request. `onIterationEnd` sends it to the coordinator instead. */
+  /** The shard could not run the request. `onIterationEnd` sends it again. */
   override onEscalated(request: InFlightRequest, reply: Reply): void {
     this.replies.repeatReadsAfter(request);
     request.markEscalated();

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { CONFLICT, INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
+import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
 import { COORDINATOR_RUNS_MAX, SHARD_RUNS_MIN } from "../dispatch/scripts/script-routes.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
@@ -14,8 +15,8 @@ const APPEND_TO = "return redis.call('APPEND', ARGV[1], ARGV[2])";
 const READ_FROM = "return redis.call('GET', ARGV[1])";
 
 /** Answers the waiting request at `position` with an escalation. */
-function refuse(node: FakeNode, position = 0): void {
-  node.waiting.splice(position, 1)[0]?.complete(NEEDS_COORDINATOR);
+function refuse(node: FakeNode, position = 0, reply = NEEDS_COORDINATOR): void {
+  node.waiting.splice(position, 1)[0]?.complete(reply);
   node.iterate();
 }
 
@@ -193,6 +194,7 @@ describe("whatever is escalated, retried or postponed", () => {
     const lane = laneOf(node.waiting[choice % node.waiting.length] as Request);
     const position = node.waiting.findIndex((request) => laneOf(request) === lane);
     const request = node.waiting[position] as Request;
+    if (request.spec === SHARD_KEYS) return node.answer(position);
     const isWrite = request.spec.flags.includes("write");
     const fate = Math.floor(choice / 64) % 8;
     if (!isWrite && (request.unwanted === true || fate === 0)) return node.postpone(position, 100);
@@ -205,8 +207,9 @@ describe("whatever is escalated, retried or postponed", () => {
     const pipelineId = `${lane} ${request.pipelineId}`;
     const isRefused = isForeign || (isWrite && (fate < 2 || broken.has(pipelineId)));
     if (node.coordinated.has(request) || !isRefused) return node.answer(position);
+    const hasConflict = isWrite && (fate === 1 || broken.has(pipelineId));
     if (isWrite) broken.add(pipelineId);
-    refuse(node, position);
+    refuse(node, position, hasConflict ? CONFLICT : NEEDS_COORDINATOR);
   }
 
   test("a pipeline gets the replies that it would get from a single server", () => {
@@ -218,6 +221,7 @@ describe("whatever is escalated, retried or postponed", () => {
       fc.property(pipelines, fc.array(fc.nat(), { maxLength: 80, size: "max" }), (commands, choices) => {
         reference.rows.clear();
         const { node, connections, client } = world(cluster);
+        node.logsReads = choices.length % 2 === 1;
         const broken = new Set<string>();
         client.pipeline(...commands);
         for (let at = 0; node.waiting.length > 0; at += 1) {

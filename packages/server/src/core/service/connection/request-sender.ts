@@ -17,6 +17,7 @@ import {
   SEVERAL_SHARDS,
   type ShardOrder,
   spansShards,
+  staysLogged,
   TO_COORDINATOR,
 } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -27,7 +28,7 @@ import type { Client, SharedState } from "./state/index.ts";
  * requests: `ShardOrder` counts the requests in flight to each shard, and decides whether the next one may start.
  *
  * This class also sends a request a second time in two cases, which `requests/index.ts` explains:
- * - A shard has escalated the request, which must now go to the coordinator.
+ * - A shard has escalated the request, which now returns to that shard or goes to the coordinator.
  * - The reply of a read was dropped, so the read has to be repeated.
  */
 export class RequestSender {
@@ -41,7 +42,7 @@ export class RequestSender {
   /** Undefined until the first atomic read of several shards. */
   #atomicReads: AtomicReadOrder | undefined;
   /**
-   * The id that this connection's writes carry. Once a shard has escalated one write to the coordinator, it escalates
+   * The id that this connection's writes carry. Once a shard has escalated one write, it escalates
    * all later writes with the same id, so that they cannot overtake it. The connection then switches to a new id, so
    * that its future writes can run on the shard again.
    */
@@ -57,17 +58,21 @@ export class RequestSender {
     this.#dispatcher = shared.dispatcher;
     this.#order = client.order;
     this.#paths = new PathChooser(client.order, shared.node, shared.dispatcher.scripts);
-    this.#escalated = new EscalatedRequests(client.replies);
+    this.#escalated = new EscalatedRequests(client.replies, shared.node.lockConflicts, () => {
+      client.wake();
+      shared.node.requestIteration();
+    });
   }
 
   /**
    * Sends a held, escalated or dropped request. This is the only way to the node, so whatever must hold each time that
-   * a request runs is checked here. With `failure`, the request fails instead.
+   * a request runs is checked here. With `failure`, the request fails instead. An escalated request goes to the
+   * coordinator, unless it `staysOnShard`.
    *
    * Returns true if the request is in the reply queue, where it will get its reply. For a held request, the result may
    * also be false if it must wait, or the error with which the caller must reject it.
    */
-  send(request: InFlightRequest, failure?: ErrorReply): boolean | ErrorReply {
+  send(request: InFlightRequest, failure?: ErrorReply, staysOnShard = false): boolean | ErrorReply {
     const client = this.#client;
     const error = failure ?? this.#recheck(request);
     const { state } = request;
@@ -79,9 +84,11 @@ export class RequestSender {
       if (!this.#admit(request)) return false;
       this.#enqueue(request);
     }
-    this.#route(request);
+    const isSkipped = error !== undefined || (client.closed && !request.isWrite);
+    if (staysOnShard) this.#returnToShard(request, isSkipped);
+    else this.#route(request);
     request.markRunning();
-    if (error !== undefined || (client.closed && !request.isWrite)) {
+    if (isSkipped) {
       request.complete(error ?? NIL);
       this.#node.requestIteration();
     } else if (request.group === TO_COORDINATOR) {
@@ -146,6 +153,20 @@ export class RequestSender {
     request.allowStale &&= request.group !== TO_COORDINATOR && this.#client.transaction?.hasWatchOnLeader !== true;
   }
 
+  /** A request that `isSkipped` gets no pipeline id, because its reply does not mean that it has overtaken others. */
+  #returnToShard(request: InFlightRequest, isSkipped: boolean): void {
+    this.#order.retryOnShard(request, staysLogged(request));
+    request.shardRetries += 1;
+    const entersLog = request.isLogged && !isSkipped;
+    if (request.pipelineId !== NO_PIPELINE) request.pipelineId = entersLog ? this.#currentPipelineId() : NO_PIPELINE;
+    if (entersLog) this.#dispatcher.countInBudget(request, request.group);
+  }
+
+  #currentPipelineId(): number {
+    if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
+    return this.#pipelineId;
+  }
+
   /** Returns false if a held request must wait. Otherwise admission control has counted it, so it must be sent. */
   #admit(request: InFlightRequest): boolean {
     const client = this.#client;
@@ -197,10 +218,8 @@ export class RequestSender {
     // it. It gets no pipeline id, because a shard would otherwise escalate it along with an earlier write.
     // Nor do the writes of a lane, which belong to different clients.
     const isOrdered = request.spec.run !== undefined && client.lane === undefined;
-    if (request.isLogged && request.group !== TO_COORDINATOR && isOrdered) {
-      if (this.#pipelineId === NO_PIPELINE) this.#pipelineId = this.#dispatcher.nextPipelineId();
-      request.pipelineId = this.#pipelineId;
-    }
+    if (request.isLogged && request.group !== TO_COORDINATOR && isOrdered)
+      request.pipelineId = this.#currentPipelineId();
     client.replies.enqueue(request);
     this.#order.enqueued(request);
     // A script or EXEC calls other commands, which has two consequences:
@@ -239,15 +258,18 @@ export class RequestSender {
     this.#client.replies.repeatReads((request) => this.send(request));
   }
 
-  /** Sends the escalated requests to the coordinator, once no other request of the client is running. */
+  /** Sends the escalated requests again, once no other request of the client is running. */
   resendEscalated(): void {
     const { hasEscalated, hasRequestsAtNode } = this.#client.requests;
     if (!hasEscalated || hasRequestsAtNode) return;
-    if (this.#escalated.resend((request, failure) => this.send(request, failure))) this.#node.requestIteration();
+    const haveSlotsMoved = this.#node.ownerChanges !== this.#ownerChanges;
+    if (this.#escalated.resend(haveSlotsMoved, (request, failure, stays) => this.send(request, failure, stays)))
+      this.#node.requestIteration();
   }
 
-  /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
+  /** A shard has escalated the request. It now waits until `resendEscalated` sends it again. */
   onEscalated(request: InFlightRequest, reply: Reply): void {
+    this.#escalated.onEscalated(request, reply);
     if (request.isLogged) this.#pipelineId = NO_PIPELINE;
     if (request.scriptId !== NOT_A_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId, reply);
   }

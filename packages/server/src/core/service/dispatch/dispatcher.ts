@@ -260,8 +260,13 @@ export class Dispatcher {
     if (request.cost === 0) return group === undefined || this.admitToLog(request, waiter, group, clientInFlight);
     // An expensive write has a limit of its own. If it needed both at once, it might never get them.
     if (!node.admission.beginWrite(waiter, request.cost)) return false;
-    if (group !== undefined) request.admitted = node.writeBudgets.of(group).count(kindOf(request));
+    if (group !== undefined) this.countInBudget(request, group);
     return true;
+  }
+
+  /** Counts a logged request that must not wait for the shard's budget. */
+  countInBudget(request: CostedRequest, group: GroupId): void {
+    request.admitted = this.#node.writeBudgets.of(group).count(kindOf(request));
   }
 
   /** The last step of `admitWrite`, and the only one for a logged read. */

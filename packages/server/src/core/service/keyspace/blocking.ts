@@ -17,6 +17,7 @@ import {
   type CommandSpec,
   commandByName,
   dependsOnTime,
+  isConflict,
   isWrite,
   keysOf,
   NIL_ARRAY,
@@ -254,11 +255,18 @@ class BlockedClient implements Poller {
       if (isCoordinated) node.coordinate(request);
       else node.execute(request);
     };
-    const complete = (reply: Reply): void => {
+    let retries = 0;
+    const resend = (staysOnShard: boolean): void => {
       this.#isInFlight = false;
-      if (!needsCoordinator(reply)) return done(reply, isCoordinated);
-      isCoordinated = true;
+      retries += 1;
+      isCoordinated = !staysOnShard;
       send();
+    };
+    const complete = (reply: Reply): void => {
+      if (isConflict(reply)) return node.lockConflicts.resolve(request.slot, retries, resend);
+      if (needsCoordinator(reply)) return resend(false);
+      this.#isInFlight = false;
+      done(reply, isCoordinated);
     };
     const request = { spec, args, slot: withDatabaseNumber(database, slot), redirect, allowStale, complete };
     send();

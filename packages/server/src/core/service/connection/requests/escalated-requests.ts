@@ -1,6 +1,7 @@
 import { coverageProbe, type GroupId } from "../../../base/index.ts";
-import { type ErrorReply, errorReply } from "../../../execution/commands/index.ts";
+import { type ErrorReply, errorReply, isConflict, type Reply } from "../../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../../node/index.ts";
 import { InFlightRequest, type QueuedReply } from "./in-flight-request.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { RequestState } from "./request-state.ts";
@@ -10,9 +11,19 @@ const OVERTAKEN = errorReply(
   "The command had to wait for the coordinator, but a later command of this connection may have run already. It had no effect",
 );
 
+type Send = (request: InFlightRequest, error: ErrorReply | undefined, staysOnShard: boolean) => void;
+
 /**
- * Finds the requests of one connection that shards have escalated, and sends them to the coordinator in the order of
- * the commands. A shard escalates a request, without running it, if a key is locked or is in another shard.
+ * Whether a read is logged again when it returns to its shard. One that has only followed an escalated request is, once,
+ * so that its pipeline can be sent as a whole. Any other may be locked or too large, which an ordinary read can handle.
+ */
+export const staysLogged = ({ isWrite, hasConflict, shardRetries }: InFlightRequest): boolean =>
+  isWrite || (hasConflict && shardRetries === 0);
+
+/**
+ * Finds the requests of one connection that shards have escalated, and sends them again in the order of the commands.
+ * A shard escalates a request, without running it, if a key is locked or is in another shard. If locks are the only
+ * cause, the requests return to their shards for as long as `LockConflicts` allows. Otherwise they go to the coordinator.
  *
  * No later request to the same shard may take effect before an escalated request. Three rules ensure that:
  * - A shard that has escalated a write also escalates the later writes with the same pipeline id.
@@ -23,12 +34,26 @@ const OVERTAKEN = errorReply(
  */
 export class EscalatedRequests {
   readonly #replies: ReplyQueue;
+  readonly #conflicts: NodeApi["lockConflicts"];
+  readonly #wake: () => void;
+  /** The number of shards whose locks are being waited for. */
+  #awaitedShards = 0;
+  /** The wait has begun after the last request that met or took a lock. */
+  #hasWaited = false;
   #isClosed = false;
   /** The first item of the reply queue when the client disconnected. The queue itself has been cleared since. */
   #firstAtDisconnect: QueuedReply | undefined;
 
-  constructor(replies: ReplyQueue) {
+  /** `wake` must lead to another call of `resend`. */
+  constructor(replies: ReplyQueue, conflicts: NodeApi["lockConflicts"], wake: () => void) {
     this.#replies = replies;
+    this.#conflicts = conflicts;
+    this.#wake = wake;
+  }
+
+  onEscalated(request: InFlightRequest, reply: Reply): void {
+    request.hasConflict = isConflict(reply);
+    this.#hasWaited = false;
   }
 
   /** Call before the reply queue is cleared. The writes of a client that has disconnected still execute. */
@@ -40,18 +65,49 @@ export class EscalatedRequests {
   /**
    * Passes to `send` the oldest escalated requests that may run concurrently, with an error for those that must fail.
    * No request of the connection may be running. Returns false if none is due.
+   *
+   * If `haveSlotsMoved` since the requests started, those of one shard may now belong to several. Only the coordinator
+   * can then keep their order.
    */
-  resend(send: (request: InFlightRequest, error: ErrorReply | undefined) => void): boolean {
+  resend(haveSlotsMoved: boolean, send: Send): boolean {
+    if (this.#awaitedShards > 0) return false;
     const requests = this.#pending();
+    const escalated = requests.filter(({ state }) => state === RequestState.escalated);
+    const staysOnShard = !haveSlotsMoved && this.#mayRetry(escalated);
+    if (staysOnShard && !this.#hasWaited) {
+      this.#awaitRelease(escalated);
+      return false;
+    }
+    this.#hasWaited = staysOnShard;
     const overtaken = overtakenAmong(requests);
-    const due = this.#nextToSend(requests);
+    const due = this.#nextToSend(requests, staysOnShard);
     for (const request of due) {
       if (overtaken.has(request)) coverageProbe("connection: escalated request overtaken");
-      else coverageProbe("connection: escalated request sent to the coordinator");
-      send(request, overtaken.has(request) ? OVERTAKEN : undefined);
+      else if (!staysOnShard) coverageProbe("connection: escalated request sent to the coordinator");
+      send(request, overtaken.has(request) ? OVERTAKEN : undefined, staysOnShard);
       if (request.awaitsResend) break;
     }
     return due.length > 0;
+  }
+
+  /** A shard does not say why it has escalated a logged read, so that read always tries again. */
+  #mayRetry(escalated: readonly InFlightRequest[]): boolean {
+    return (
+      escalated.every(({ isWrite, isLogged, hasConflict }) => (isWrite ? hasConflict : isLogged)) &&
+      escalated.every(({ slot, shardRetries }) => this.#conflicts.mayRetry(slot, shardRetries))
+    );
+  }
+
+  #awaitRelease(escalated: readonly InFlightRequest[]): void {
+    const slotByShard = new Map(escalated.map(({ group, slot }) => [group, slot]));
+    this.#hasWaited = true;
+    this.#awaitedShards = slotByShard.size;
+    for (const slot of slotByShard.values()) {
+      this.#conflicts.awaitRelease(slot, () => {
+        this.#awaitedShards -= 1;
+        if (this.#awaitedShards === 0) this.#wake();
+      });
+    }
   }
 
   /** The requests in the reply queue, oldest first. */
@@ -64,16 +120,17 @@ export class EscalatedRequests {
   }
 
   /**
-   * Returns the oldest escalated requests that can be sent together. They are all reads or all writes, because a read
-   * and a write could overtake each other. The list ends before any read that waits to be repeated, because that read
+   * Returns the oldest escalated requests that can be sent together. All of them will be logged or none, because the
+   * two kinds could overtake each other. The list ends before any read that waits to be repeated, because that read
    * must run first.
    */
-  #nextToSend(requests: readonly InFlightRequest[]): InFlightRequest[] {
+  #nextToSend(requests: readonly InFlightRequest[], staysOnShard: boolean): InFlightRequest[] {
+    const willBeLogged = (request: InFlightRequest): boolean => (staysOnShard ? staysLogged(request) : request.isWrite);
     const due: InFlightRequest[] = [];
     for (const request of requests) {
       if (request.state === RequestState.dropped && !this.#isClosed) break;
       if (request.state !== RequestState.escalated) continue;
-      if (request.isWrite !== (due[0] ?? request).isWrite) break;
+      if (willBeLogged(request) !== willBeLogged(due[0] ?? request)) break;
       due.push(request);
     }
     return due;

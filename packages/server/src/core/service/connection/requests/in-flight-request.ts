@@ -90,7 +90,7 @@ export interface RequestOwner extends CommandClient {
   readonly requests: RequestCounts;
   readonly order: Record<"started" | "completed" | "encoded", (request: InFlightRequest) => void>;
   onCompleted(request: InFlightRequest, reply: Reply): void;
-  /** The shard could not run the request, which must now be sent to the coordinator. */
+  /** The shard could not run the request, which must be sent again. */
   onEscalated(request: InFlightRequest, reply: Reply): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
@@ -126,6 +126,10 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   hasJoined = false;
   /** Shared by the writes of one connection. A shard that escalates one of them also escalates the later ones. */
   pipelineId: number = NO_PIPELINE;
+  /** The shard has last escalated the request only because of another one: see CONFLICT. */
+  hasConflict = false;
+  /** How often the request has been sent to its shard again after an escalation. */
+  shardRetries = 0;
   /** Identifies the request's script, or the scripts of its transaction, in `ScriptRoutes`. */
   scriptId: number = NOT_A_SCRIPT;
   /** While this request is in flight, the connection sends nothing to another shard: see `ShardOrder`. */

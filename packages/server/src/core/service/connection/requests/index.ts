@@ -11,8 +11,8 @@
  * 3. The node may have to retry a read, for example after a change of leader. The retry could see newer data than a
  *    later read has seen. `ReplyQueue` therefore drops the replies of the later reads, and repeats those reads.
  * 4. A shard cannot run a request if one of its keys is locked by a cross-shard transaction, or belongs to another
- *    shard. The shard then escalates the request to the coordinator, which is the node that runs cross-shard requests.
- *    `EscalatedRequests` sends such requests to the coordinator in the order of the commands.
+ *    shard. The shard then escalates the request. `EscalatedRequests` sends such requests again
+ *    in the order of the commands: to the shard once the lock is released, or else to the coordinator.
  *
  * Invariants
  * - A request changes its state only as `request-state.ts` allows. All counts of requests follow from those changes.
@@ -23,7 +23,7 @@
  * It does not: parse commands, or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
-export { EscalatedRequests } from "./escalated-requests.ts";
+export { EscalatedRequests, staysLogged } from "./escalated-requests.ts";
 export {
   InFlightRequest,
   QueuedReply,

@@ -225,6 +225,8 @@ export class ReplyQueue {
       if (!(item instanceof InFlightRequest) || item.group !== request.group) continue;
       // An escalated read may find later writes to other slots at the coordinator.
       if (item.isLogged && item.slots !== undefined && item.group === TO_COORDINATOR) continue;
+      // A read that was logged at first has writes behind it, which are sent again only after its reply.
+      if (item.isLogged && request.shardRetries > 0) continue;
       assert(!item.isLogged, "a write waits for the reads before it");
       if (item.state === RequestState.running) item.markOutdated();
       else if (item.reply !== undefined && dependsOnData(item.reply) && item.isRepeatable) {

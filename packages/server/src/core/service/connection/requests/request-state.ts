@@ -11,7 +11,7 @@ export const RequestState = {
   running: 2,
   /** A read is running, but an earlier read runs again and may see newer data. Its result will be dropped. */
   outdated: 4,
-  /** The shard has escalated the request, which waits to be sent to the coordinator. */
+  /** The shard has escalated the request, which waits to be sent to it again, or to the coordinator. */
   escalated: 8,
   /** A read has lost its reply, or the node has postponed it. It waits to be repeated. */
   dropped: 16,

@@ -157,6 +157,13 @@ export class ShardOrder {
     this.#count(request, 1);
   }
 
+  /** Keeps an escalated request on its shard. Unless it `staysLogged`, it becomes an ordinary read. */
+  retryOnShard(request: InFlightRequest, staysLogged: boolean): void {
+    this.#count(request, -1);
+    request.isLogged = staysLogged;
+    this.#count(request, 1);
+  }
+
   #count(request: InFlightRequest, sign: 1 | -1): void {
     const { group, isWrite, isLogged, isBarrier, hasJoined } = request;
     const at = indexOf(group);

@@ -8,6 +8,7 @@ import {
   decodeLastSlot,
   encodeKeyScanReply,
   KEY_SCAN,
+  LAST_BATCH,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
@@ -44,6 +45,7 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
     case observing.confirm:
       return array([integer(1), integer(0), integer(request.args.filter((key) => keys.includes(latin1(key))).length)]);
     case SHARD_KEYS:
+      if (request.args[0] === LAST_BATCH) return integer(0);
       return integer(keys.length);
     case SLOT_KEYS:
       return countSlots(node, request, keys.map(slotOf));

@@ -58,6 +58,7 @@ import {
   type LatencySource,
   type LeaderHint,
   LoadGuard,
+  LockConflicts,
   type NodeApi,
   type NodeStatus,
   newPathCounts,
@@ -461,6 +462,7 @@ export class FakeNode implements NodeApi {
   readonly skipCommand = undefined as never;
   ownerChanges = 0;
   isCoordinatorSaturated = false;
+  readonly lockConflicts: LockConflicts = new LockConflicts(this);
   readonly pathCounts: NodeApi["pathCounts"] = newPathCounts();
   readonly atomicReads: NodeApi["atomicReads"] = { reads: 0, conflicts: 0 };
 
