@@ -9,7 +9,7 @@ export const LOCK_RETRIES_MAX = 3;
  * The first batches of a period still contain requests that fell back in the previous one. They must not cause a new
  * fallback, so a request gets one more retry for each of them.
  */
-const DRAINING_BATCHES = 8;
+const DRAINING_BATCHES = 6;
 /** A longer period lets a needless fallback last longer. A shorter one wastes more retries on keys that stay locked. */
 export const FALLBACK_PERIOD_BATCHES = 64;
 /** Without batches a period would never end, so a fallback also ends when none has been seen for this long. */

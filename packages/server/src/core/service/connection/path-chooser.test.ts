@@ -242,5 +242,6 @@ test("an escalated logged read runs although a full disk has rejected the write 
   write?.complete(errorReply("MISCONF", "full"));
   node.iterate();
   step(node);
+  step(node);
   expect(client.take()).toEqual(["OK", "1", "-MISCONF full"]);
 });

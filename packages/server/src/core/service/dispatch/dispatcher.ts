@@ -1,4 +1,12 @@
-import { type GroupId, LEVEL_NEWEST, type Slot, u32At, withDatabaseNumber } from "../../base/index.ts";
+import {
+  crc32,
+  type GroupId,
+  LEVEL_NEWEST,
+  latin1Bytes,
+  type Slot,
+  u32At,
+  withDatabaseNumber,
+} from "../../base/index.ts";
 import type { AdmittedWrite, ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
@@ -99,6 +107,7 @@ export class Dispatcher {
   readonly #node: NodeApi;
   readonly #shardOf: ShardOf;
   readonly #randomBytes: (count: number) => Uint8Array;
+  #pipelineIdStep = 1;
   #lastPipelineId: number = NO_PIPELINE;
 
   /** `uptimeMs` is a monotonic clock. */
@@ -227,15 +236,19 @@ export class Dispatcher {
   }
 
   /**
-   * Returns a new pipeline id. A connection marks its writes with this id. A shard that escalates one write to the
-   * coordinator then escalates the later writes with the same id too, so that they cannot overtake it.
+   * Returns a new pipeline id. A connection marks its writes with this id. A shard that escalates one write
+   * then escalates the later writes with the same id too, so that they cannot overtake it.
    *
-   * Each node counts up from a random start, so two nodes rarely use the same id. If they do, the only harm is that a
-   * shard may escalate a write needlessly.
+   * If two nodes use the same id, a shard may escalate a write needlessly. Each node therefore counts from a random start,
+   * with an odd step of its own. With equal steps, a node that had met one escalated id would meet the next ones too.
    */
   nextPipelineId(): number {
-    if (this.#lastPipelineId === NO_PIPELINE) this.#lastPipelineId = u32At(this.#randomBytes(4), 0);
-    this.#lastPipelineId = (this.#lastPipelineId % PIPELINE_ID_MAX) + 1;
+    if (this.#lastPipelineId === NO_PIPELINE) {
+      this.#lastPipelineId = u32At(this.#randomBytes(4), 0);
+      this.#pipelineIdStep = crc32(latin1Bytes(this.#node.id)) | 1;
+    }
+    do this.#lastPipelineId = (this.#lastPipelineId + this.#pipelineIdStep) & PIPELINE_ID_MAX;
+    while (this.#lastPipelineId === NO_PIPELINE);
     return this.#lastPipelineId;
   }
 
