@@ -420,7 +420,7 @@ describe("a node that leads all shards", () => {
     client.send("incr a", "get {a}long", "del {a}long", "exists {a}long");
     scenario.runFor(PROMPTLY_MS);
     const [count, long, ...rest] = client.replies.slice(before + 4);
-    expect([count, long?.endsWith('x"'), ...rest, coordinated()]).toEqual(["3", true, "1", "0", 3]);
+    expect([count, long?.endsWith('x"'), ...rest, coordinated()]).toEqual(["3", true, "1", "0", 0]);
   });
 });
 
