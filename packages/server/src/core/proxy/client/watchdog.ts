@@ -115,7 +115,8 @@ export class Watchdog {
     const { sites, hedges } = this.#shared;
     const { hedging } = this.#exchange.options;
     if (hedging === undefined || this.#backOffMs > 0 || this.#upstream.isPinned || !hedges.isAvailable) return false;
-    if (hedging === "cheap" && this.#upstream.jobBytes <= SMALL_JOB_BYTES_MAX) return true;
+    // If a hedge is waiting too, the shard is probably slow, and a third attempt would add to that.
+    if (hedging === "cheap" && this.#upstream.jobBytes <= SMALL_JOB_BYTES_MAX && this.hedge === undefined) return true;
     return !isNodeWorking || sites.detour !== undefined || sites.active?.choice.isHealthy === false;
   }
 
