@@ -67,6 +67,12 @@ test("a waiting client shows in the status, and a costly read that the node hold
   expect(run.proxy.counts).toMatchObject({ hedges: 0, timeouts: 0 });
 });
 
+test("a write that all nodes hold is hedged only once", () => {
+  const { run, client, admin } = start();
+  admin.ask("CLIENT PAUSE 5000 ALL");
+  expect([client.ask("INCR n"), run.proxy.counts.hedges]).toEqual([["1"], 1]);
+});
+
 test("a short hang delays old and new clients only until their hedges, and closes no subscriber", () => {
   const { run, site, other } = start();
   site.scenario.transferLeader(other);

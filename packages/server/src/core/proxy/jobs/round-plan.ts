@@ -21,11 +21,13 @@ class Traits {
   isLong = false;
   /** It has a script that has not shown yet that it stays in its shard. */
   mayLeaveShard = false;
+  /** That script is not on its way to showing it either, for example because its text changes with each call. */
+  isUnpredictable = false;
 
   read(caller: Caller, unit: Unit): void {
     this.shard = undefined;
     this.commands = this.lookups = this.bytes = 0;
-    this.isLong = this.mayLeaveShard = false;
+    this.isLong = this.mayLeaveShard = this.isUnpredictable = false;
     if (isTransaction(unit)) for (const command of unit.commands) this.#add(caller, command);
     else this.#add(caller, unit);
   }
@@ -43,7 +45,9 @@ class Traits {
     const { scripts } = caller.shared;
     const id = scriptIdOf(spec as CommandSpec, args);
     if (scripts.skipsShard(id)) this.shard = NO_SHARD;
-    this.mayLeaveShard ||= !scripts.staysInShard(id);
+    if (scripts.staysInShard(id)) return;
+    this.mayLeaveShard = true;
+    this.isUnpredictable ||= !scripts.isNew(id);
   }
 }
 
@@ -72,6 +76,7 @@ export class RoundPlan {
   #bytes = 0;
   /** A script may still need other shards, so the round uses only one. */
   #hasBarrier = false;
+  #isBarrierLasting = false;
   /** The slots of the cross-shard units. It is undefined if no later unit may overtake them. */
   #crossShardSlots: Set<number> | undefined;
 
@@ -139,7 +144,10 @@ export class RoundPlan {
   #countUnit(isCrossShard: boolean): void {
     // The least share keeps the average from decaying to a subnormal number, with which arithmetic is slow.
     const share = isCrossShard ? 1 : Number.EPSILON;
-    this.#caller.crossShardShare += (share - this.#caller.crossShardShare) / AVERAGED_UNITS;
+    const caller = this.#caller;
+    const average = caller.crossShardShare + (share - caller.crossShardShare) / AVERAGED_UNITS;
+    // The cap lets a client return to split rounds soon after its cross-shard commands have ended.
+    caller.crossShardShare = Math.min(average, 2 * CROSS_SHARD_SHARE_MAX);
   }
 
   /** Only a lane shows whether a script stays in its shard. Without one, it would be a barrier forever. */
@@ -176,9 +184,9 @@ export class RoundPlan {
     let part: Part | undefined;
     for (const each of this.parts) if (each.shard === shard) part = each;
     this.#hasBarrier ||= this.#next.mayLeaveShard;
+    this.#isBarrierLasting ||= this.#next.isUnpredictable;
     if (this.#hasBarrier && this.parts.length > Number(part !== undefined)) {
-      // Some scripts never earn trust, such as those whose text changes with each call.
-      this.#countUnit(true);
+      if (this.#isBarrierLasting) this.#countUnit(true);
       return undefined;
     }
     if (part === undefined) return this.#newPart(shard);

@@ -64,6 +64,11 @@ export class ScriptRoutes {
     return this.#routes.get(scriptId)?.shardRuns === SHARD_RUNS_MIN;
   }
 
+  /** Whether the script has run on a shard, but not yet often enough to be judged. */
+  isNew(scriptId: number): boolean {
+    return (this.#routes.get(scriptId)?.shardRuns ?? 0) > 0 && !this.isFrequent(scriptId);
+  }
+
   /** Whether the script has run on a shard SHARD_RUNS_MIN times. Such a script is expected to be short. */
   isFrequent(scriptId: number): boolean {
     return this.#routes.get(scriptId)?.totalShardRuns === SHARD_RUNS_MIN;
