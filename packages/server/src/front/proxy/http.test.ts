@@ -72,11 +72,10 @@ test("every number has its own metric", async () => {
   expect(page.match(/(?<=^sherd_proxy_).*/gm)).toEqual([
     'info{version="1.2.3",node="db1:6379",site="primary"} 1',
     ..."ready 1,known_nodes 3,clients 4,clients_max 100,blocked_clients 5,paused_clients 6".split(","),
-    ..."longest_wait_seconds 1.5,pending_cancellations 9,sessions 7".split(","),
+    ..."longest_wait_seconds 1.5,pending_cancellations 9,sessions 7,lanes 26".split(","),
     ..."buffered_bytes 8,buffer_max_bytes 200,connections_total 11,connections_rejected_total 12".split(","),
-    ..."commands_total 13,lane_commands_total 27,lane_fallbacks_total 28,ordered_commands_total 29,rounds_total 14,repeats_total 15,hedges_total 22,hedges_won_total 23".split(
-      ",",
-    ),
+    ..."commands_total 13,lane_commands_total 27,lane_fallbacks_total 28,ordered_commands_total 29".split(","),
+    ..."rounds_total 14,repeats_total 15,hedges_total 22,hedges_won_total 23".split(","),
     ..."connection_timeouts_total 24,abandoned_requests_total 25,abandoned_wait_seconds_total 2.5".split(","),
     ..."node_changes_total 16,site_changes_total 17".split(","),
     ..."indeterminate_total 18,expired_total 19,closed_clients_total 20,evicted_clients_total 21".split(","),
