@@ -7,7 +7,8 @@ import { json } from "../../../server/src/core/execution/commands/testing/random
 import { groupsOfConsumers, streams } from "../../../server/src/core/execution/commands/testing/random-streams.ts";
 import { geo, hyperloglogs, sorting } from "../../../server/src/core/execution/commands/testing/random-types.ts";
 import * as values from "../../../server/src/core/execution/commands/testing/random-values.ts";
-import { ProxiedSite, ProxyScenario, type TestClient } from "../testing/proxy-scenario.ts";
+import { LaneScenario, sharedSite } from "../testing/lane-scenario.ts";
+import type { TestClient } from "../testing/proxy-scenario.ts";
 
 /**
  * The commands of the comparisons with Redis go to a node one by one, and through the proxy as one pipeline whose
@@ -52,14 +53,19 @@ const FAMILIES = {
 const VARIES = /ttl$|expiretime$|rand|^spop$|^xinfo$|^xpending$|^object$|^memory$/;
 const END = "$3\r\nend\r\n";
 
+const ordered = sharedSite(3);
+
 describe.each([
-  ["one shard", 1, true, "2"],
-  ["ordered shards", 3, true, "3"],
-  ["unordered shards", 3, false, "2"],
-])("%s", (_name, shards, orderedPipelines, protocol) => {
+  ["one shard", sharedSite(1), undefined, "2"],
+  ["ordered shards", ordered, undefined, "3"],
+  ["unordered shards", sharedSite(3, { orderedPipelines: false }), undefined, "2"],
+  ["a proxy that orders by slot", ordered, "slot", "3"],
+] as const)("%s", (_name, siteOf, orderedPipelines, protocol) => {
   test.each(Object.entries(FAMILIES))("%s", (_family, sequences) => {
-    const run = new ProxyScenario(new ProxiedSite(shards, { orderedPipelines }));
+    const run = new LaneScenario(siteOf(), { orderedPipelines });
     const { site } = run;
+    run.routed(`HELLO ${protocol}`);
+    const { laneCommands } = run.proxy.counts;
     const repliesOf = (client: TestClient, send: () => void): string => {
       client.ask(`HELLO ${protocol}`, "FLUSHALL");
       client.received = "";
@@ -93,9 +99,10 @@ describe.each([
       expect(actual.split("\r\n")).toEqual(expected.split("\r\n"));
     };
     fc.assert(fc.property(sequences, fc.constantFrom(2, 3, Number.POSITIVE_INFINITY), compare), {
-      numRuns: scaled(12),
+      numRuns: scaled(10),
       endOnFailure: true,
     });
     expect(run.proxy.counts.repeats).toBeGreaterThan(0);
+    expect(run.proxy.counts.laneCommands).toBeGreaterThan(laneCommands);
   });
 });

@@ -37,6 +37,8 @@ export class Wire implements Connection {
   /** While this is defined, the proxy's writes wait here, even after it has closed the connection. */
   delayed: Uint8Array[] | undefined;
   isClosed = false;
+  /** The proxy has stopped reading at some time. The replies arrive nevertheless. */
+  wasPaused = false;
   readonly #site: ProxiedSite;
   readonly #handler: ConnectionHandler;
   readonly #process: SimProcess | undefined;
@@ -56,6 +58,10 @@ export class Wire implements Connection {
     }
   }
 
+  get isLane(): boolean {
+    return this.sent.includes("\r\nLANE\r\n");
+  }
+
   write(bytes: Uint8Array): boolean {
     const copy = this.#site.edit === undefined ? bytes.slice() : latin1Bytes(this.#site.edit(latin1(bytes)));
     this.sent += latin1(copy);
@@ -65,7 +71,9 @@ export class Wire implements Connection {
     return true;
   }
 
-  pause(): void {}
+  pause(): void {
+    this.wasPaused = true;
+  }
 
   resume(): void {}
 
@@ -96,7 +104,8 @@ export class Wire implements Connection {
       this.#toNode(() => this.#served?.onClose());
     };
     const write = (bytes: Uint8Array): boolean => {
-      const copy = bytes.slice();
+      const { editReply } = this.#site;
+      const copy = editReply === undefined ? bytes.slice() : latin1Bytes(editReply(latin1(bytes), this));
       if (!this.isDeaf) this.#toProxy(() => this.#handler.onData(copy));
       return true;
     };
@@ -195,6 +204,9 @@ export class ProxiedSite implements ProxySite {
   onWrite: ((wire: Wire, text: string) => void) | undefined;
   /** Changes what the proxy writes. */
   edit: ((text: string) => string) | undefined;
+  editReply: ((text: string, wire: Wire) => string) | undefined;
+  /** The number of proxies that have been started for this site. */
+  proxies = 0;
   /** The hosts to which the names lead. */
   resolved: readonly SimHost[];
 
@@ -292,10 +304,12 @@ export class ProxyScenario {
   readonly site: ProxiedSite;
   readonly proxy: RedisProxy;
   readonly log: string[] = [];
+  #isClosed = false;
 
   constructor(site: ProxiedSite = new ProxiedSite(1), options: Partial<ProxyOptions> = {}, settleMs = 100) {
     const { world } = site;
-    const random = world.random.stream("proxy scenario");
+    const random = world.random.stream(`proxy scenario${site.proxies || ""}`);
+    site.proxies += 1;
     const env = {
       monotonicMs: () => world.nowMs,
       random32: () => random.below(2 ** 32),
@@ -306,6 +320,7 @@ export class ProxyScenario {
     this.site = site;
     this.proxy = new RedisProxy(env, { site, ...options });
     const tick = (): void => {
+      if (this.#isClosed) return;
       this.proxy.tick();
       world.after(PROXY_TICK_MS, tick);
     };
@@ -323,6 +338,15 @@ export class ProxyScenario {
     client.events = this.proxy.accept(client);
     client.isClosed = client.events === undefined;
     return client;
+  }
+
+  /** Stops the proxy, and leaves the site to the next one. */
+  close(): void {
+    const { site } = this;
+    this.#isClosed = true;
+    this.proxy.close();
+    site.onWrite = site.edit = site.editReply = undefined;
+    site.wires.length = 0;
   }
 
   /** Kills the proxy's node, and waits until the proxy has another and the shards have leaders. */
