@@ -12,22 +12,26 @@ const BURST_LEAD_MS = 15;
 /** A job counts as lost if it has not run this long after a later one. */
 const DRAIN_MS_MAX = 10_000;
 
-/** Runs the programs of the variable PROGRAMS against one address. */
+type Commands = Readonly<Record<string, Command>>;
+
+/** Runs programs against one address. By default, they are those of the variable PROGRAMS. */
 export class QueueLoad {
   readonly programs: readonly QueueProgram[];
   readonly #address: { readonly host: string; readonly port: number };
   readonly #timers: readonly NodeJS.Timeout[];
 
-  constructor(host: string, port: number) {
+  constructor(
+    host: string,
+    port: number,
+    commands: Commands = JSON.parse(process.env["PROGRAMS"] as string),
+    jobIntervalMs: number = JOB_INTERVAL_MS,
+  ) {
     this.#address = { host, port };
-    const commands = JSON.parse(process.env["PROGRAMS"] as string) as Record<string, Command>;
     const url = `redis://${host}:${port}`;
     this.programs = Object.entries(commands).map(([name, command]) => new QueueProgram(name, command, url));
-    process.on("uncaughtExceptionMonitor", () => {
-      for (const { name, lines } of this.programs) for (const line of lines) console.error(`${name} | ${line}`);
-    });
+    process.on("uncaughtExceptionMonitor", () => this.printLogs());
     this.#timers = [
-      setInterval(() => this.#send(1), JOB_INTERVAL_MS),
+      setInterval(() => this.#send(1), jobIntervalMs),
       setInterval(() => this.#send(1, true), FORCED_JOB_INTERVAL_MS),
     ];
   }
@@ -69,6 +73,15 @@ export class QueueLoad {
     }
     console.table(tallies);
     return tallies;
+  }
+
+  printLogs(): void {
+    for (const { name, lines } of this.programs) for (const line of lines) console.error(`${name} | ${line}`);
+  }
+
+  stop(): void {
+    for (const timer of this.#timers) clearInterval(timer);
+    for (const program of this.programs) program.stop();
   }
 
   #send(count: number, isForced = false): void {

@@ -25,7 +25,8 @@ export interface Tally {
  * job, and print `ran JOB`. It prints `error TEXT` for each exception, and retries nothing itself.
  *
  * The programs for Ruby and Jedis also take lines with a `SET` or an `INCR`. They run these concurrently, and print
- * `wrote KEY` or `failed KEY`.
+ * `wrote KEY` or `failed KEY`. Those for BullMQ and Celery put their keys under the hash tag in QUEUE_TAG, which
+ * they append to their name.
  */
 export class QueueProgram {
   readonly name: string;
@@ -50,6 +51,11 @@ export class QueueProgram {
     this.#child.on("exit", (code) => {
       throw new Error(`${name} has exited with the code ${code}:\n${this.lines.join("\n")}`);
     });
+  }
+
+  /** Ends the program's input, at which those for BullMQ and Celery exit. The others end with their PID namespace. */
+  stop(): void {
+    this.#child.removeAllListeners("exit").stdin.end();
   }
 
   /** The number of the latest job. */
