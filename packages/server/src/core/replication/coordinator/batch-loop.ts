@@ -1,5 +1,5 @@
 import { assert, counterStart, coverageProbe, type GroupId, rulesAt } from "../../base/index.ts";
-import { type ErrorReply, err } from "../../execution/commands/index.ts";
+import { type ErrorReply, err, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
   cacheWrites,
@@ -243,12 +243,15 @@ export class BatchLoop {
     results: readonly RequestResult[],
   ): Task<ErrorReply | undefined> {
     const decision = { ...record, nextValueId: this.#batchDeps.valueIds.next };
-    const proposal = new CommitProposal(this.#deps, this.replica, requests, results, decision);
-    this.#queue.remove(requests);
+    const waiting = this.#queue.takeBatch(requests);
+    const proposal = new CommitProposal(this.#deps, this.replica, requests, results, decision, waiting);
     this.#proposal = proposal;
     proposal.propose();
     yield () => proposal.isCommitted || proposal.rejection !== undefined;
     this.#proposal = undefined;
+    // A duplicate that stayed in the queue would abort the next batch, whose `prepare` finds the stored reply.
+    if (proposal.isCommitted) proposal.replyToDuplicates(this.#queue.takeDuplicates(proposal.sessionReplies));
+    else this.#queue.restore(waiting);
     return proposal.rejection;
   }
 
@@ -264,7 +267,7 @@ export class BatchLoop {
     attempt.rejection = yield* this.#logCommitRecord(record, requests, batch.results);
     if (attempt.rejection !== undefined) {
       this.#lastOutcome = "rejected";
-      return this.#queue.restore(requests);
+      return;
     }
     const mayOverlap = rulesAt(batch.context.level).overlapsBatches && !batch.wholeKeyspace.isLocked;
     this.#shards.finish(shardsToFinish, id, cacheWrites(this.#batchDeps, batch), mayOverlap);
@@ -315,8 +318,8 @@ export class BatchLoop {
       this.#requestsMax = 1;
       if (wasAlone) first.fixedReply = rejection ? commitFailed(rejection) : readsTooMuch(this.#deps.batchBytesMax);
     }
-    const replies = Array.from(sessionReplies, ([index, reply]) => [requests[index] as QueuedRequest, reply] as const);
-    this.#queue.remove(replies.map(([queued]) => queued));
-    for (const [{ request }, reply] of replies) request.complete(reply);
+    const replies = new Map(Array.from(sessionReplies, ([at, reply]) => [requests[at]?.duplicateKey as string, reply]));
+    for (const { request, duplicateKey } of this.#queue.takeDuplicates(replies))
+      request.complete(replies.get(duplicateKey as string) as Reply);
   }
 }

@@ -1,4 +1,4 @@
-import { coverageProbe, rulesAt, slot as toSlot } from "../../base/index.ts";
+import { assert, coverageProbe, rulesAt, slot as toSlot } from "../../base/index.ts";
 import { type EventKind, type NewEvent, recordEvent } from "../../env/index.ts";
 import {
   type ErrorReply,
@@ -11,7 +11,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { DECIDE, DECISION_CODEC, type Decision, SHARD_MESSAGES_CODEC } from "../../execution/state-machine/index.ts";
-import type { Replica } from "../replica/index.ts";
+import type { Replica, Request } from "../replica/index.ts";
 import { isRejection } from "./participants.ts";
 import type { QueuedRequest } from "./request-queue.ts";
 import type { CoordinatorDependencies } from "./types.ts";
@@ -37,9 +37,13 @@ export class CommitProposal {
    * with an unknown outcome is rejected too.
    */
   rejection: ErrorReply | undefined;
+  /** After the commit, it has the replies to the writes in clients' sessions, by their `duplicateKey`. */
+  readonly sessionReplies: Map<string, { readonly reply: Reply; readonly hasPublished: boolean }> = new Map();
   readonly #deps: CoordinatorDependencies;
   readonly #replica: Replica;
   readonly #requests: readonly QueuedRequest[];
+  /** The requests and the duplicates between them. They keep this order if they are rerouted. */
+  readonly #waiting: readonly QueuedRequest[];
   readonly #results: readonly RequestResult[];
   readonly #args: readonly Uint8Array[];
   /** The record has the messages of the scripts, which every replica of the group can then send. */
@@ -54,7 +58,9 @@ export class CommitProposal {
     requests: readonly QueuedRequest[],
     results: readonly RequestResult[],
     decision: Omit<Decision, "replies">,
+    waiting: readonly QueuedRequest[] = requests,
   ) {
+    this.#waiting = waiting;
     this.#deps = deps;
     this.#replica = replica;
     this.#requests = requests;
@@ -101,9 +107,8 @@ export class CommitProposal {
 
   #replyToClients(): void {
     const scripts = this.#deps.scripts();
-    const gate = this.#deps.replyGate?.();
     this.isCommitted = true;
-    for (const [at, { request }] of this.#requests.entries()) {
+    for (const [at, { request, duplicateKey }] of this.#requests.entries()) {
       const { reply: result, effects } = this.#results[at] as RequestResult;
       // The commit record has stored the reply, even if it began as a refusal, such as that of a stopped shard.
       const reply = isUnloggedError(result) ? { ...result } : result;
@@ -116,11 +121,30 @@ export class CommitProposal {
       }
       // The client's node records the changes, because only it knows the user and the address.
       const forNode = changes === undefined ? reply : withDatabaseChanges(reply, [...changes]);
-      // These requests have no pipeline ids, so the replies to each node keep their order.
-      if (gate === undefined) request.complete(forNode);
-      else gate.complete(request, forNode, hasPublished, request.sender ?? "this node");
+      this.#complete(request, forNode, hasPublished);
+      if (duplicateKey !== undefined) this.sessionReplies.set(duplicateKey, { reply, hasPublished });
+    }
+    if (this.#waiting.length > this.#requests.length) {
+      const originals = new Set(this.#requests);
+      this.replyToDuplicates(this.#waiting.filter((queued) => !originals.has(queued)));
     }
     this.#deps.env.requestIteration();
+  }
+
+  /** Each request's key must be in `sessionReplies`. */
+  replyToDuplicates(duplicates: readonly QueuedRequest[]): void {
+    for (const { request, duplicateKey } of duplicates) {
+      const original = this.sessionReplies.get(duplicateKey as string);
+      assert(original !== undefined, "a duplicate's original is in the committed batch");
+      this.#complete(request, original.reply, original.hasPublished);
+    }
+  }
+
+  #complete(request: Request, reply: Reply, hasPublished: boolean): void {
+    const gate = this.#deps.replyGate?.();
+    // These requests have no pipeline ids, so the replies to each node keep their order.
+    if (gate === undefined) request.complete(reply);
+    else gate.complete(request, reply, hasPublished, request.sender ?? "this node");
   }
 
   /**
@@ -129,10 +153,10 @@ export class CommitProposal {
   #releaseRequests(): void {
     coverageProbe("coordinator: leadership lost before the decision");
     const mayBeCommitted = ({ spec }: QueuedRequest): boolean => this.#outcome.mayHaveTakenEffect && isWrite(spec);
-    for (const queued of this.#requests) if (mayBeCommitted(queued)) queued.request.complete(INDETERMINATE);
+    for (const queued of this.#waiting) if (mayBeCommitted(queued)) queued.request.complete(INDETERMINATE);
     this.#deps.requests().reroute(
       this.#replica.group,
-      this.#requests.filter((queued) => !mayBeCommitted(queued)),
+      this.#waiting.filter((queued) => !mayBeCommitted(queued)),
     );
   }
 }

@@ -21,6 +21,11 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
   request: Request;
   /** Identifies a forwarded request, and is equal for all of its copies. It is undefined for a local request. */
   readonly forwardKey: string | undefined;
+  /**
+   * Identifies a write in a client's session. A client that waits for long sends it through other nodes too, and these
+   * *duplicates* have the same key. Unlike the copies of one node, each needs a reply.
+   */
+  readonly duplicateKey: string | undefined;
   readonly spec: Request["spec"];
   readonly slot: Request["slot"];
   readonly args: readonly Uint8Array[];
@@ -46,6 +51,8 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
     this.clientSessionHeader = sessionHeader?.isFromClient === true ? sessionHeader : undefined;
     this.nodeSessionHeader = sessionHeader?.isFromClient === true ? undefined : sessionHeader;
+    const client = this.clientSessionHeader;
+    this.duplicateKey = client && `${slot} ${client.session} ${client.sequence} ${client.ackedBelow}`;
     this.forwardKey = this.nodeSessionHeader
       ? `${this.nodeSessionHeader.session}:${this.nodeSessionHeader.sequence}`
       : request.forwardId;
@@ -112,27 +119,44 @@ export class RequestQueue {
     const selected: QueuedRequest[] = [];
     const notToRun = new Map<QueuedRequest, Reply | undefined>();
     const selectedPerNodeSession = new Map<number, number>();
-    const clientSequences = new Set<string>();
+    const clientSequences = new Map<string, QueuedRequest>();
     for (const queued of this.#requests) {
       if (selected.length >= countMax) break;
       const { nodeSessionHeader, clientSessionHeader, slot } = queued;
       const clientSequence = clientSessionHeader && `${slot} ${clientSessionHeader.sequence}`;
-      // A client's retry must not be in the same batch as the original write. In the next batch, it finds the stored
-      // reply. The session id is not compared, because it can change when the slot moves.
-      if (clientSequence !== undefined && clientSequences.has(clientSequence)) break;
+      const original = clientSequence === undefined ? undefined : clientSequences.get(clientSequence);
+      // A duplicate gets the original's reply. Ending the batch here would slow the queue, and so cause more duplicates.
+      if (original !== undefined && original.duplicateKey === queued.duplicateKey) continue;
+      // This may be a retry too, because a session's id can change when the slot moves. The next batch finds that out.
+      if (original !== undefined) break;
       const earlierWrites = selectedPerNodeSession.get(nodeSessionHeader?.session ?? 0) ?? 0;
       const reply = nodeSessionHeader && this.#decisions.replyWithoutRunning(nodeSessionHeader, earlierWrites);
       if (reply !== undefined || nowMs - queued.arrivedMs > COORDINATED_MS_MAX) {
         notToRun.set(queued, reply);
         continue;
       }
-      if (clientSequence !== undefined) clientSequences.add(clientSequence);
+      if (clientSequence !== undefined) clientSequences.set(clientSequence, queued);
       if (nodeSessionHeader !== undefined) selectedPerNodeSession.set(nodeSessionHeader.session, earlierWrites + 1);
       selected.push(queued);
     }
     this.remove(notToRun.keys());
     for (const [{ request }, reply] of notToRun) completeWithoutRunning(request, reply);
     return selected;
+  }
+
+  /** Removes a batch's requests, and the duplicates that `select` has skipped between them. Returns both, in order. */
+  takeBatch(requests: readonly QueuedRequest[]): QueuedRequest[] {
+    const taken = this.#requests.slice(0, this.#requests.indexOf(requests.at(-1) as QueuedRequest) + 1);
+    this.remove(taken);
+    return taken;
+  }
+
+  /** Removes and returns the requests that have one of these values as their `duplicateKey`. */
+  takeDuplicates(keys: ReadonlyMap<string, unknown>): QueuedRequest[] {
+    if (keys.size === 0) return [];
+    const taken = this.#requests.filter(({ duplicateKey }) => duplicateKey !== undefined && keys.has(duplicateKey));
+    this.remove(taken);
+    return taken;
   }
 
   /** Puts requests back at the front of the queue, after their commit record has been rejected. */
