@@ -82,7 +82,7 @@ export class Application {
       const startMs = performance.now();
       count += 1;
       const replies = await Promise.all(keys.map((key) => connection.call(["INCR", key])));
-      expect(replies, String(replies)).toEqual(keys.map(() => count));
+      expect(replies, replies.map(textOf).join()).toEqual(keys.map(() => count));
       this.#longestWaitMs = Math.max(this.#longestWaitMs, performance.now() - startMs);
     };
     this.#counters.repeat(keys[0] as string, COUNTER_PAUSE_MS, increment);

@@ -57,10 +57,10 @@ export class Operator {
   async join(node: NodeSpec, token: string): Promise<void> {
     const cluster = this.#cluster;
     const args = [
-      ...["node", "--join", `${this.contact.host}:${this.contact.peerPort}`, "--join-token", token],
-      ...["--name", node.name, "--host", node.host, "--data", cluster.data, "--supervised"],
-      ...PORTS.flatMap((port) => [`--${port}-port`, `${node[`${port}Port`]}`]),
-    ];
+      ["node", "--join", `${this.contact.host}:${this.contact.peerPort}`, "--join-token", token],
+      ["--name", node.name, "--host", node.host, "--data", cluster.data, "--supervised"],
+      PORTS.flatMap((port) => [`--${port}-port`, `${node[`${port}Port`]}`]),
+    ].flat();
     // The harness then checks and prints this node's log too. The file on disk stays as it is.
     cluster.file = { ...cluster.file, nodes: [...cluster.file.nodes, node] };
     const process = new SherdProcess(args);
