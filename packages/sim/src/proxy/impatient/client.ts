@@ -15,7 +15,8 @@ const TIMEOUTS_MS = [
 /** The shares of the pipelines for which the client does not wait at all, and waits without a limit. */
 const NO_WAIT_PROBABILITY = 0.1;
 const NO_TIMEOUT_PROBABILITY = 0.15;
-const CLOSE_DELAYS_MS = [0, 0, 0.1, 5, 200] as const;
+export const CLOSE_DELAY_MS_MAX = 200;
+const CLOSE_DELAYS_MS = [0, 0, 0.1, 5, CLOSE_DELAY_MS_MAX] as const;
 /** The proxy's monitor judges whether these are justified. Any other error means that a request is wrong. */
 const EXPECTED_ERROR = /^(INDETERMINATE|CLUSTERDOWN|TRYAGAIN|LOADING|MISCONF|CROSSSLOT|EXECABORT|ERR SHERD_)/;
 

@@ -4,6 +4,7 @@ import type { Stage, Workload } from "../../stage.ts";
 import { type Outcome, Requester } from "../../workload/index.ts";
 import { Violation } from "../../world/index.ts";
 import type { SimProxy } from "../sim-proxy.ts";
+import { CLOSE_DELAY_MS_MAX } from "./client.ts";
 import { isStack, SEPARATOR } from "./requests.ts";
 import { Team } from "./team.ts";
 
@@ -57,6 +58,8 @@ export class ImpatientWorkload implements Workload {
     const isIdle = (): boolean => this.#teams.every((team) => team.isIdle);
     world.runFor(LIVENESS_MS, isIdle);
     if (!isIdle()) throw new Violation("every request gets a reply", "a client of a proxy still waits for its write");
+    // Until its close has arrived, the proxy takes a client that has left for one that still waits.
+    world.runFor(CLOSE_DELAY_MS_MAX);
     for (const { proxy, writesByKey } of this.#teams) {
       const values = this.#read([...writesByKey.keys()]);
       for (const [at, [key, writes]] of [...writesByKey].entries()) {
