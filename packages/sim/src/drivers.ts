@@ -13,6 +13,7 @@ import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
 import { PRESET, playPreset } from "./preset.ts";
+import { LANES, playLanes } from "./proxy/index.ts";
 import { playResends, RESENDS } from "./resends/index.ts";
 import type { DriverOptions } from "./run-options.ts";
 import { playScriptChurn, SCRIPT_CHURN } from "./script-churn.ts";
@@ -38,6 +39,7 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
   [GROWTH]: playGrowth,
   [IDLE_WORKERS]: playIdleWorkers,
   [LAGGING_REPLICA]: playLaggingReplica,
+  [LANES]: playLanes,
   [LEADER_RETURN]: playLeaderReturn,
   [LOST_QUORUM]: playLostQuorum,
   [MACHINES]: playMachines,

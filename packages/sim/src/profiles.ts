@@ -458,6 +458,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     moves: 0.2,
     proxies: 1,
   },
+  lanes: scripted("clients of a proxy keep their own rights, database and order on shared connections"),
 };
 
 /** Returns each profile in turn, from seed 1 on. */

@@ -4,6 +4,7 @@ import type { Request } from "sherd/core/replication/replica";
 import { REFUSAL_NOT_LOGGED } from "sherd/core/replication/routing";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { laneBugs } from "./lane-bugs.ts";
 import { proxyBugs } from "./proxy-bugs.ts";
 
 /** A node that retries several writes gives each the sequence number of the first. A single retry works correctly. */
@@ -140,4 +141,5 @@ export const retryBugs: readonly Bug[] = [
     breaks: "the cluster recovers after the faults",
   },
   ...proxyBugs,
+  ...laneBugs,
 ];

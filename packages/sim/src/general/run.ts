@@ -29,6 +29,8 @@ const AFTER_FAULTS_STEPS = 0.25;
 const SPARES = 3;
 /** Handovers take much CPU time, and each restore from an archive repeats them. */
 const ARCHIVED_MOVE_EVERY_MS = [300, 2_000] as const;
+/** Lanes need `respPortMode: single`. The other runs with proxies have it only if their cluster's settings do. */
+const LANES_PROBABILITY = 0.85;
 
 /** A run that lists searches has no other workload. */
 const changesFor = ({ workloads }: RunOptions): Partial<ProfileKind> =>
@@ -64,7 +66,9 @@ export class GeneralRun {
     const needsNewest = hasTransactions(profile, options) || moves || profile.leases || profile.search === "alone";
     const configuration = configurationOf(world.random, profile, options, needsNewest);
     const { plan, newDirectoryLevels, changesMembers } = configuration;
-    const ownMode = profile.pubsub === "alone" ? "single" : undefined;
+    const proxies = hasProxies(profile, options);
+    const offersLanes = proxies && world.random.stream("offers lanes").chance(LANES_PROBABILITY);
+    const ownMode = profile.pubsub === "alone" || offersLanes ? "single" : undefined;
     const cluster = new Cluster(world, {
       ...profile,
       plan,
@@ -84,7 +88,6 @@ export class GeneralRun {
     const level = newDirectoryLevels.directoryLevel;
     this.#stage = stage;
 
-    const proxies = hasProxies(profile, options);
     if (proxies) this.#proxies = new Proxies(stage, sabotage);
     const searches = profile.search && new SearchWorkload(stage, options.workloads);
     if (profile.commands)

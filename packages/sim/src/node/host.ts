@@ -84,6 +84,8 @@ export interface HostProxy {
   readonly process: SimProcess;
   /** How often it has moved to another node. */
   readonly nodeChanges: number;
+  /** It replaces the cluster's `ordered-pipelines`. */
+  readonly orderedPipelines: "no" | "slot" | undefined;
   accept(socket: ClientSocket): Pick<Connection, "onData" | "onClose"> | undefined;
 }
 

@@ -3,7 +3,7 @@ import type { Network } from "sherd/core/env";
 import { PROXY_LIMITS, PROXY_TICK_MS, type ProxyClient, type ProxyEnv, RedisProxy } from "sherd/core/proxy";
 import type { ClientSocket } from "sherd/core/service/connection";
 import { type HostProxy, type SimHost, SimProcess } from "../node/index.ts";
-import type { World } from "../world/index.ts";
+import type { Random, World } from "../world/index.ts";
 import { type Circumstances, ClientMonitor } from "./client-monitor.ts";
 import { RespNetwork } from "./resp-network.ts";
 import type { SessionUses } from "./session-uses.ts";
@@ -11,6 +11,19 @@ import type { SessionUses } from "./session-uses.ts";
 /** Some proxies give up early, because the faults of a run are shorter than the production limit. */
 const SHORT_PAUSE_MS = [1_500, 5_000] as const;
 const SHORT_PAUSE_PROBABILITY = 0.2;
+const ROUTING_PROBABILITY = 0.9;
+const ORDERS = [undefined, undefined, "no", "slot"] as const;
+
+interface Settings extends Pick<HostProxy, "orderedPipelines"> {
+  readonly pauseMsMax: number;
+  readonly routing: boolean;
+}
+
+const drawSettings = (random: Random): Settings => ({
+  pauseMsMax: random.chance(SHORT_PAUSE_PROBABILITY) ? random.between(...SHORT_PAUSE_MS) : PROXY_LIMITS.pauseMsMax,
+  routing: random.chance(ROUTING_PROBABILITY),
+  orderedPipelines: random.pick(ORDERS),
+});
 
 /** The process of one proxy. */
 export class SimProxy implements HostProxy, Circumstances {
@@ -18,9 +31,11 @@ export class SimProxy implements HostProxy, Circumstances {
   readonly id: NodeId;
   readonly process: SimProcess;
   readonly pauseMsMax: number;
+  readonly orderedPipelines: HostProxy["orderedPipelines"];
   readonly hasSmallSessions: boolean;
   readonly sessions: SessionUses;
   isShuttingDown = false;
+  readonly #settings: Settings;
   #proxy: RedisProxy | undefined;
   /** The monitors of the connected clients. */
   readonly #monitors: Set<ClientMonitor> = new Set();
@@ -29,20 +44,26 @@ export class SimProxy implements HostProxy, Circumstances {
   /** The last time at which the proxy had not been ready for the longest pause. */
   #expiredMs: number = Number.NEGATIVE_INFINITY;
 
-  constructor(world: World, name: string, id: NodeId, hasSmallSessions: boolean, sessions: SessionUses) {
-    const random = world.random.stream(`limits of ${name}`);
+  constructor(
+    world: World,
+    name: string,
+    id: NodeId,
+    hasSmallSessions: boolean,
+    sessions: SessionUses,
+    settings: Settings = drawSettings(world.random.stream(`limits of ${name}`)),
+  ) {
     this.world = world;
     this.id = id;
     this.process = new SimProcess(name, world, { ended() {}, mayEnd: () => false });
-    this.pauseMsMax = random.chance(SHORT_PAUSE_PROBABILITY)
-      ? random.between(...SHORT_PAUSE_MS)
-      : PROXY_LIMITS.pauseMsMax;
+    this.pauseMsMax = settings.pauseMsMax;
+    this.orderedPipelines = settings.orderedPipelines;
+    this.#settings = settings;
     this.hasSmallSessions = hasSmallSessions;
     this.sessions = sessions;
   }
 
   start(network: Pick<Network, "dial">, hosts: readonly SimHost[]): void {
-    const { world, process, pauseMsMax, sessions } = this;
+    const { world, process, orderedPipelines, sessions } = this;
     const random = world.random.stream(process.name);
     const env: ProxyEnv = {
       monotonicMs: () => world.age.uptimeMs + world.nowMs,
@@ -54,7 +75,10 @@ export class SimProxy implements HostProxy, Circumstances {
         world.trace.event(`${process.name}: ${message} ${JSON.stringify(fields ?? {})}`);
       },
     };
-    const proxy = new RedisProxy(env, { site: { seeds: hosts.map(RespNetwork.seedOf), network }, pauseMsMax });
+    const proxy = new RedisProxy(env, { site: { seeds: hosts.map(RespNetwork.seedOf), network }, ...this.#settings });
+    if (!this.#settings.routing) world.coverage.count("run with a proxy without routing");
+    if (orderedPipelines !== undefined)
+      world.coverage.count(`run with a proxy's ordered-pipelines ${orderedPipelines}`);
     this.#proxy = proxy;
     const tick = (): void => {
       if (this.#proxy === undefined) return;
@@ -68,6 +92,16 @@ export class SimProxy implements HostProxy, Circumstances {
 
   get nodeChanges(): number {
     return this.#proxy?.counts.nodeChanges ?? 0;
+  }
+
+  /** The number of commands that have got their replies on lanes. */
+  get laneCommands(): number {
+    return this.#proxy?.counts.laneCommands ?? 0;
+  }
+
+  /** The address of the node in use. */
+  get node(): string | undefined {
+    return this.#proxy?.status.node;
   }
 
   #observe(): void {

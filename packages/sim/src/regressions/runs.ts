@@ -174,6 +174,17 @@ export const regressions: readonly Regression[] = [
     run: { script: loseNodeMessages },
     reaches: [probe("pubsub: missing messages do not arrive"), probe("pubsub: publish not recorded")],
   },
+  {
+    name: "lane-stalls",
+    what: "a drawn run sends requests on lanes, from which some go home",
+    run: { profile: "proxy", steps: 1_000 },
+    reaches: [
+      probe("proxy: request sent on a lane"),
+      probe("proxy: lane stalled"),
+      probe("proxy: lane's request goes home"),
+      probe("proxy: transaction in a round"),
+    ],
+  },
 ];
 
 export const regressionByName = (name: string): Regression | undefined =>

@@ -5,7 +5,7 @@ import { end } from "./list-append.ts";
 import { asTransaction, commandOf, drawRequest, type ListRequest, takeReply } from "./list-requests.ts";
 import { LIST_DATABASE, setupOf, type TransactionClient } from "./workloads.ts";
 
-/** The values of the connection's option. With `default`, the cluster's setting may change at any time. */
+/** The values of the connection's option. With `default`, the proxy's applies, or else the cluster's, which keeps changing. */
 const MODES = ["slot", "slot", "default", "default", "no", "yes"] as const;
 type Mode = (typeof MODES)[number];
 
@@ -58,7 +58,10 @@ export class OrderModes {
       return {
         name,
         setup: setupFor(mode),
-        next: () => (own.chance(WATCH_PROBABILITY) ? this.#watch(name, own) : this.#pipeline(name, own, mode)),
+        next: (proxyOrder) =>
+          own.chance(WATCH_PROBABILITY)
+            ? this.#watch(name, own)
+            : this.#pipeline(name, own, mode === "default" ? (proxyOrder ?? mode) : mode),
       };
     });
   }

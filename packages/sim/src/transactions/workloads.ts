@@ -23,8 +23,11 @@ export interface TransactionClient {
   readonly setup: readonly Argv[];
   /** The client has sessions of its own or is an operator's tool, so it never uses a proxy. */
   readonly isDirect?: boolean;
-  /** Returns the client's next piece of work. The previous one must have ended. */
-  next(): Program;
+  /**
+   * Returns the client's next piece of work. The previous one must have ended. `proxyOrder` is the `ordered-pipelines` of
+   * the proxy that gets the first pipeline.
+   */
+  next(proxyOrder?: "no" | "slot"): Program;
 }
 
 export const setupOf = (database: number, isOrdered = false): Argv[] => [

@@ -24,6 +24,7 @@ export interface ConnectionHandler {
 export class ClientConnection {
   readonly process: SimProcess;
   readonly isProxied: boolean;
+  readonly proxyOrder: HostProxy["orderedPipelines"];
   readonly #world: World;
   readonly #random: Random;
   readonly #handler: ConnectionHandler;
@@ -70,6 +71,7 @@ export class ClientConnection {
     proxy?: HostProxy,
   ) {
     this.isProxied = proxy !== undefined;
+    this.proxyOrder = proxy?.orderedPipelines;
     this.#world = world;
     this.#random = random;
     this.#handler = handler;

@@ -52,7 +52,7 @@ export class ProgramRunner {
   /** Runs the client's next piece of work, once it has a connection. */
   run(done: () => void): void {
     this.isBusy = true;
-    this.#connect(() => this.#resume(this.#client.next(), undefined, done));
+    this.#connect(() => this.#resume(this.#client.next(this.#connection?.proxyOrder), undefined, done));
   }
 
   #resume(program: Program, received: readonly Received[] | undefined, done: () => void, pauseMs = 0): void {

@@ -13,5 +13,7 @@
  * It does not: choose a node, or handle the client's socket.
  */
 
+export { Attempts } from "./attempts.ts";
 export type { Caller } from "./caller.ts";
 export { runNextJob } from "./next-job.ts";
+export { RoundPlan } from "./round-plan.ts";

@@ -16,6 +16,6 @@ export { Cancellations } from "./cancellations.ts";
 export { PEER_IDLE_MS, type Peer } from "./peers.ts";
 export type { ConnectionCheck } from "./probe.ts";
 export type { Session } from "./session-pool.ts";
-export type { Site } from "./site.ts";
+export { Site } from "./site.ts";
 export { type Change, Sites } from "./sites.ts";
 export type { Target } from "./target.ts";

@@ -1,0 +1,239 @@
+/** Stages the cases in which a lane could give a client another's rights or state, or less order than its home would. */
+
+import { encodeCommand, RespError, type RespValue } from "@sherd/client/protocol";
+import { concatBytes, hashTagOfSlot, latin1, META_GROUP, nodeId } from "sherd/core/base";
+import { PROXY_LIMITS } from "sherd/core/proxy";
+import { layoutOf, PRESET_SETTINGS } from "sherd/core/replication/cluster";
+import { Harness } from "../harness.ts";
+import type { SimHost } from "../node/index.ts";
+import { makePlan } from "../plan.ts";
+import type { DriverOptions } from "../run-options.ts";
+import { Violation, type World } from "../world/index.ts";
+import { LocalConnection } from "./impatient/local-connection.ts";
+import { RespNetwork } from "./resp-network.ts";
+import { SessionUses } from "./session-uses.ts";
+import { SimProxy } from "./sim-proxy.ts";
+
+export const LANES = "lanes";
+
+const OWN_RIGHTS = "a lane gives a client only the rights of its home";
+const OWN_DATABASE = "a lane uses its client's database";
+const IN_ORDER = "lanes keep the order of a pipeline";
+const NEVER_LATE = "an abandoned write never takes effect after a later one";
+const PATIENCE = { invariant: "a proxy serves on lanes", msMax: 30_000 };
+/** Each of the three nodes then leads one. */
+const SHARDS = 3;
+/** A lane does not count as stalled after this time. */
+const DELAY_MS = 200;
+/** A client that leaves after this time has timed out, just before its lane stalls. */
+const TIMEOUT_MS = 240;
+const UNLIMITED = Number.POSITIVE_INFINITY;
+/** A check is repeated, because a client's first requests go home while its connections open. */
+const REPEATS = 8;
+const APPEND_TO_ARGUMENT = "return(redis.call('append',ARGV[1],'1'))";
+
+function textOf(reply: RespValue): string {
+  if (reply instanceof RespError) return reply.kind;
+  if (reply instanceof Uint8Array) return latin1(reply);
+  return typeof reply === "string" ? reply : JSON.stringify(reply);
+}
+
+interface Client {
+  readonly connection: LocalConnection;
+  readonly replies: string[];
+}
+
+interface Layout {
+  /** The leader of the shard of `far`. It is neither the proxy's node nor the leader of the meta group. */
+  readonly leader: SimHost;
+  /** The hash tags of two shards with different leaders. */
+  readonly far: string;
+  readonly near: string;
+}
+
+/** Returns the number of replies. Throws a `Violation` if an invariant is broken. */
+export const playLanes = (world: World, options: DriverOptions): number => new Run(world, options).play();
+
+class Run extends Harness {
+  readonly #proxy: SimProxy;
+  readonly #network: RespNetwork;
+  #replies = 0;
+
+  constructor(world: World, { sabotage }: DriverOptions) {
+    const plan = { ...makePlan(3, SHARDS), settings: PRESET_SETTINGS.redis };
+    super(world, { shards: SHARDS, plan, sabotage, serverInfoOf: () => ({ respPortMode: "single" }) }, PATIENCE);
+    const settings = { pauseMsMax: PROXY_LIMITS.pauseMsMax, routing: true, orderedPipelines: "no" } as const;
+    const sessions = new SessionUses(world, this.cluster.handovers);
+    this.#proxy = new SimProxy(world, "proxy", nodeId("f".repeat(40)), false, sessions, settings);
+    this.#network = new RespNetwork(world, this.hosts, [this.#proxy.id]);
+  }
+
+  play(): number {
+    const proxy = this.#proxy;
+    this.cluster.start();
+    this.waitUntil("a coordinator", () => this.hosts.every(({ node }) => node?.map.coordinator !== undefined));
+    this.waitUntil("a leader on each node", () => new Set(this.#shards.map(({ leader }) => leader)).size === SHARDS, {
+      pollMs: 100,
+    });
+    proxy.start(this.#network.attach(proxy.id, proxy.process), this.hosts);
+    const admin = this.#connect("select 0");
+    this.#separateDatabases(this.#layout);
+    this.#orderReads(this.#layout);
+    for (const mode of ["default", "slot"]) this.#orderWrites(this.#layout, mode);
+    this.#abandonWrite(this.#layout, admin);
+    this.#separateUsers(this.#layout, admin);
+    this.#revokeRights(this.#layout, admin);
+    this.#setFirstPassword(this.#layout, admin);
+    this.checkReplicas();
+    return this.#replies;
+  }
+
+  get #shards(): { readonly tag: string; readonly leader: SimHost }[] {
+    return layoutOf(this.cluster.plan).map(({ from, group }) => ({
+      tag: hashTagOfSlot(from),
+      leader: this.leaderOf(group),
+    }));
+  }
+
+  get #layout(): Layout {
+    const [shards, meta] = [this.#shards, this.leaderOf(META_GROUP)];
+    const isHome = ({ name }: SimHost): boolean => this.#proxy.node?.includes(`${name}:`) === true;
+    const far = shards.find(({ leader }) => leader !== meta && !isHome(leader));
+    const near = shards.find(({ leader }) => leader !== far?.leader);
+    if (far === undefined || near === undefined) throw new Violation(PATIENCE.invariant, "the leaders have moved");
+    return { leader: far.leader, far: far.tag, near: near.tag };
+  }
+
+  #separateDatabases({ far }: Layout): void {
+    const clients = [0, 1].map((database) => this.#connect(`select ${database}`));
+    for (const [at, client] of clients.entries()) this.#repeatUntilOnLanes(client, `set ${far}database ${at}`);
+    for (const [at, client] of clients.entries()) this.#expect(OWN_DATABASE, client, [`get ${far}database`], `${at}`);
+  }
+
+  /** On two lanes, the first read would see the second write, and the second read would miss the first write. */
+  #orderReads({ leader, far, near }: Layout): void {
+    const client = this.#connect("sherd.option ordered-pipelines yes");
+    const reads = [`get ${far}read`, `get ${near}read`];
+    for (const read of reads) this.#repeatUntilOnLanes(client, read);
+    this.#network.network.block(this.#proxy.id, leader.info.id);
+    this.#send(client, reads);
+    this.runFor(DELAY_MS / 10);
+    for (const tag of [near, far]) this.repeatUntilDone("writer", [["select", "0"]], [["set", `${tag}read`, "new"]]);
+    this.#network.network.unblock(this.#proxy.id, leader.info.id);
+    const [first, second] = this.#take(client, reads);
+    if (first === "new" && second !== "new")
+      throw new Violation(IN_ORDER, `${reads.join("; ")} got ${first}; ${second}`);
+  }
+
+  /** An APPEND follows a write to its key that needs the coordinator. */
+  #orderWrites({ far, near }: Layout, mode: string): void {
+    const client = this.#connect(`sherd.option ordered-pipelines ${mode}`);
+    const [afterMset, afterScript] = [`${near}mset-${mode}`, `${near}script-${mode}`];
+    const script = `eval ${APPEND_TO_ARGUMENT} 1 ${far}own`;
+    this.#repeatUntilOnLanes(client, `set ${near}own 1`);
+    this.#expect(IN_ORDER, client, [`mset ${far}own 1 ${afterMset} 1`, `append ${afterMset} 2`], "2");
+    this.#repeatUntilOnLanes(client, `${script} ${far}own`);
+    this.#expect(IN_ORDER, client, [`${script} ${afterScript}`, `append ${afterScript} 2`], "2");
+  }
+
+  /** The later write has its session in another shard, because the next number of the same one would stop the first. */
+  #abandonWrite({ leader, far, near }: Layout, later: Client): void {
+    const client = this.#connect();
+    const write = `set ${far}abandoned old`;
+    this.#repeatUntilOnLanes(client, write);
+    this.#network.network.block(this.#proxy.id, leader.info.id);
+    this.#send(client, [write]);
+    this.runFor(TIMEOUT_MS);
+    client.connection.close(0, true);
+    this.#setUp(later, `mset ${near}own 1 ${far}abandoned new`);
+    this.runFor(DELAY_MS);
+    this.#network.network.unblock(this.#proxy.id, leader.info.id);
+    this.runFor(DELAY_MS);
+    this.#expect(NEVER_LATE, later, [`get ${far}abandoned`], "new");
+  }
+
+  #separateUsers({ far }: Layout, admin: Client): void {
+    const owner = this.#newUser(admin, "owner", "*");
+    const guest = this.#newUser(admin, "guest", "*public");
+    for (const command of ["get", "incr"]) {
+      this.#repeatUntilOnLanes(owner, `${command} ${far}private`);
+      this.#repeatUntilOnLanes(guest, `${command} ${far}public`);
+      this.#expect(OWN_RIGHTS, guest, [`${command} ${far}private`], "NOPERM");
+    }
+  }
+
+  /** The leader hears late from the meta group, but keeps its quorum through the third node. */
+  #revokeRights({ leader, far }: Layout, admin: Client): void {
+    const client = this.#newUser(admin, "former", "*");
+    const link = [this.leaderOf(META_GROUP).info.id, leader.info.id] as const;
+    const write = `incr ${far}private`;
+    this.#repeatUntilOnLanes(client, write);
+    this.cluster.network.slow(...link, DELAY_MS, UNLIMITED);
+    this.#setUp(admin, "acl setuser former resetkeys ~*public");
+    for (let count = 0; count < REPEATS; count += 1) this.#expect(OWN_RIGHTS, client, [write], "NOPERM");
+    this.cluster.network.slow(...link, 0, UNLIMITED);
+    this.#repeatUntilOnLanes(client, `incr ${far}public`);
+  }
+
+  /** As in Redis, the connections from before stay authenticated, and so do their lanes. */
+  #setFirstPassword({ far }: Layout, admin: Client): void {
+    const read = `get ${far}private`;
+    this.#repeatUntilOnLanes(admin, read);
+    this.#setUp(admin, "acl setuser default >secret");
+    this.#repeatUntilOnLanes(admin, read);
+    const stranger = this.#connect();
+    for (let count = 0; count < REPEATS; count += 1) this.#expect(OWN_RIGHTS, stranger, [read], "NOAUTH");
+    this.#setUp(stranger, "auth secret");
+    this.#repeatUntilOnLanes(stranger, read);
+  }
+
+  #newUser(admin: Client, name: string, keys: string): Client {
+    this.#setUp(admin, `acl setuser ${name} on >secret +@all ~${keys}`);
+    return this.#connect(`auth ${name} secret`);
+  }
+
+  /** The proxy's monitor fails the run if the connection is closed. */
+  #connect(setup?: string): Client {
+    const replies: string[] = [];
+    const connection = new LocalConnection(
+      this.#proxy,
+      (reply) => void replies.push(textOf(reply)),
+      () => {},
+    );
+    const client = { connection, replies };
+    if (setup !== undefined) this.#setUp(client, setup);
+    return client;
+  }
+
+  #setUp(client: Client, line: string): void {
+    this.#expect("only expected errors are returned", client, [line], "OK");
+  }
+
+  #repeatUntilOnLanes(client: Client, line: string): void {
+    const isOnLane = (): boolean => {
+      const before = this.#proxy.laneCommands;
+      this.#send(client, [line]);
+      this.#take(client, [line]);
+      return this.#proxy.laneCommands > before;
+    };
+    this.waitUntil(`a lane for ${line}`, isOnLane, { pollMs: 50 });
+  }
+
+  /** Sends a pipeline, and checks its last reply. */
+  #expect(invariant: string, client: Client, lines: readonly string[], expected: string): void {
+    this.#send(client, lines);
+    const replies = this.#take(client, lines);
+    if (replies.at(-1) !== expected)
+      throw new Violation(invariant, `${lines.join("; ")} got ${replies.join("; ")}, and must end with ${expected}`);
+  }
+
+  #send({ connection }: Client, lines: readonly string[]): void {
+    connection.send(concatBytes(lines.map((line) => encodeCommand(line.split(" ")))));
+  }
+
+  #take({ replies }: Client, lines: readonly string[]): string[] {
+    this.waitUntil(`the replies to ${lines.join("; ")}`, () => replies.length >= lines.length);
+    this.#replies += lines.length;
+    return replies.splice(0);
+  }
+}
