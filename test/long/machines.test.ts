@@ -137,6 +137,7 @@ async function loaded(
   const create = async (): Promise<void> => {
     const made = await sherd("cluster", "create", "--machines", machines.addresses(3), ...shape, ...flags);
     expect(made).toMatchObject({ code: 0, output: expect.stringContaining("tolerates the failure of any one host.") });
+    expect(made.output).toContain("warning: With several shards");
   };
   await create();
   const file = (await machines.reports())[0]?.clusters[0]?.file;

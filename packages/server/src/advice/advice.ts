@@ -9,16 +9,8 @@ import {
   stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
 import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
-
-/** A change that would make the cluster faster. It is not a problem, and affects neither health nor exit codes. */
-export interface Advice {
-  readonly kind: "fewer-shards" | "more-shards" | "slot-order";
-  /** A description for people. Its wording may change between releases. */
-  readonly text: string;
-  readonly command: string;
-  /** The path of the manual's section in the package. */
-  readonly manual: string;
-}
+import { isMostlyOrdered } from "./order-advice.ts";
+import type { Advice } from "./types.ts";
 
 /** The result of `recommendShards` for a running cluster. */
 export interface RecommendedShards extends ShardRecommendation {
@@ -57,9 +49,10 @@ function multiSlotShareOf({ shards }: ClusterMap, minutes: readonly MinuteCounts
   const requests = sumOf(minutes, "requests");
   if (requests < SAMPLE_REQUESTS_MIN) return undefined;
   const crossing = Math.max(0, sumOf(minutes, "crossShard") - sumOf(minutes, "joined"));
+  const multiSlot = Math.max(0, sumOf(minutes, "multiSlot") - sumOf(minutes, "splittableRounds"));
   // With several shards, leaders also count the parts of split requests. The estimate then rests on the chance that two
   // slots are in different shards. With one shard, the minutes may be from before a merge.
-  const count = shards.length > 1 ? crossing / (1 - 1 / shards.length) : crossing + sumOf(minutes, "multiSlot");
+  const count = shards.length > 1 ? crossing / (1 - 1 / shards.length) : crossing + multiSlot;
   return Math.min(1, count / requests);
 }
 
@@ -68,8 +61,10 @@ function multiSlotShareOf({ shards }: ClusterMap, minutes: readonly MinuteCounts
  * matter. The advice lasts while the nodes report those minutes, so a load near the thresholds does not make it flap.
  */
 export function adviceFor(map: ClusterMap, reports: Reports, dataBytes: number): Advice[] {
-  const minutes = clusterMinutes(map, reports);
-  if (map.reshard !== undefined || minutes.length === 0) return [];
+  const reported = clusterMinutes(map, reports);
+  if (map.reshard !== undefined || reported.length === 0) return [];
+  // While order sends most commands to the coordinator, its load says nothing about their keys.
+  const minutes = reported.filter((minute) => !isMostlyOrdered(minute));
   const current = map.shards.length;
   const share = multiSlotShareOf(map, minutes);
   const { shards, text: reason } = recommend(map, dataBytes, share);
@@ -118,6 +113,9 @@ function clusterMinutes({ nodes }: ClusterMap, reports: Reports): MinuteCounts[]
       crossShard: sumOf(counts, "crossShard"),
       multiSlot: sumOf(counts, "multiSlot"),
       joined: sumOf(counts, "joined"),
+      splittableRounds: sumOf(counts, "splittableRounds"),
+      proxiedCommands: sumOf(counts, "proxiedCommands"),
+      directCommands: sumOf(counts, "directCommands"),
     };
   });
 }

@@ -1,6 +1,6 @@
 import { type ClusterMap, pipelineOrderOf } from "../core/replication/cluster/index.ts";
 import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
-import type { Advice } from "./advice.ts";
+import type { Advice } from "./types.ts";
 
 /** A minute counts if the requests that have joined others reach both this number and this share of all requests. */
 const JOINED_REQUESTS = 6_000;

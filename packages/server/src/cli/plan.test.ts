@@ -32,7 +32,10 @@ const NINE = [1, 2, 3].flatMap((host) => [1, 2, 3].map((at) => ({ name: `h${host
 
 async function plan(...flags: string[]): Promise<ClusterFile> {
   const { code, out, err } = await runCli(register, ["plan", ...flags]);
-  expect({ code, err }).toEqual({ code: 0, err: expect.stringMatching(/^(For programs that .*\n)?$/) });
+  expect({ code, err }).toEqual({
+    code: 0,
+    err: expect.stringMatching(/^(For programs that .*\n)?(warning: With several shards.*\n.*\n)?$/),
+  });
   return parseClusterFile(out, "printed");
 }
 
@@ -75,8 +78,18 @@ test.for([
   expect((await plan("--nodes", ABC, ...flags)).shards).toBe(shards);
 });
 
+test.each([
+  ["--preset redis", /^$/],
+  ["--preset redis --nodes-per-host 2", /^warning: .* slower .*\n.*`--ordered-pipelines no`, which gives up .*\n$/],
+  ["--shards 1", /^For programs .*\n$/],
+  ["--shards 2", /\nwarning: .* in any order.*\n`CONFIG SET ordered-pipelines yes` .*\n$/],
+])("plan %s warns in two lines if there are several shards", async (flags, warning) => {
+  expect((await runCli(register, ["plan", "--nodes", ABC, ...flags.split(" ")])).err).toMatch(warning);
+});
+
 test("plan recommends the preset, and a number of shards only if the default has given another one", async () => {
-  const noteOf = async (...flags: string[]) => (await runCli(register, ["plan", "--nodes", ...flags])).err;
+  const noteOf = async (...flags: string[]) =>
+    (await runCli(register, ["plan", "--nodes", ...flags])).err.split("warning: ")[0];
   expect(await noteOf(ABC)).toBe(
     `${PRESET_RECOMMENDATION} The cluster has the default of 5 shards, but sherd recommends 1 for 3 nodes. To get that number, add \`--shards recommended\`.\n`,
   );

@@ -17,6 +17,7 @@ import {
   shardsOption,
 } from "./options/layout-options.ts";
 import { integerIn } from "./options/options.ts";
+import { warnOfSeveralShards } from "./second-shard.ts";
 
 interface PlanOptions extends HostLayout {
   readonly nodes?: readonly NamedHost[];
@@ -55,7 +56,10 @@ export function register(program: Command): void {
         const { extend } = options;
         const file = extend === undefined ? newFile(options) : extended(readClusterFile(userPath(extend)), options);
         process.stdout.write(formatClusterFile(file));
-        if (extend === undefined) noteRecommendations(options.shards, file, "add `--shards recommended`");
+        if (extend === undefined) {
+          noteRecommendations(options.shards, file, "add `--shards recommended`");
+          warnOfSeveralShards(file);
+        }
         return EXIT.ok;
       }),
     );

@@ -14,6 +14,7 @@ import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf, print } from "../terminal/output.ts";
 import { runSubcommand } from "./exit.ts";
 import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./options/settings.ts";
+import { warnOfSeveralShards } from "./second-shard.ts";
 
 interface Address {
   readonly host: string;
@@ -58,6 +59,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
     await cluster.save();
     print(describeBeginning(cluster, data));
     if (cluster.created && preset === undefined) process.stderr.write(`${PRESET_RECOMMENDATION}\n`);
+    if (cluster.created && preset !== undefined) warnOfSeveralShards(cluster.file);
     if (preset !== undefined && preset !== cluster.file.preset) process.stderr.write(`${PRESET_IGNORED}\n`);
     const launcher = new Launcher({
       file: cluster.file,

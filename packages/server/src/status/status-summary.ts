@@ -1,5 +1,8 @@
-import { type Advice, adviceFor, type RecommendedShards, recommendationFor } from "../advice/advice.ts";
+import { adviceFor, type RecommendedShards, recommendationFor } from "../advice/advice.ts";
+import { orderAdviceFor } from "../advice/order-advice.ts";
 import { pipelineAdviceFor } from "../advice/pipeline-advice.ts";
+import { secondShardWarning } from "../advice/second-shard.ts";
+import type { Advice } from "../advice/types.ts";
 import {
   type GroupId,
   LEVEL_1,
@@ -60,6 +63,8 @@ export interface ClusterStatus {
   readonly restorableToMs?: number | undefined;
   /** Set if the setting `ordered-pipelines` is `yes`. */
   readonly orderedPipelines?: true | undefined;
+  /** What a second shard would mean, in lines for people. Undefined if the cluster has several. */
+  readonly splitWarning?: readonly string[] | undefined;
   /** Set if the setting `read-only` is on. */
   readonly readOnly?: true | undefined;
   /** Set from SHERD.STANDBY DEMOTE until the cluster is opened for writes. */
@@ -259,6 +264,7 @@ export function summarize(
     restorableToMs: newestRestorableTime([...replies.values()]),
     ...readOnlyStateOf(map, [...replies.values()]),
     ...(pipelineOrderOf(map) === true && { orderedPipelines: true }),
+    ...(map.shards.length === 1 && { splitWarning: secondShardWarning(pipelineOrderOf(map) === true) }),
     network: summarizeNetwork(map, replies),
     survival: summarizeSurvival(map, replies),
     ...summarizeSizing(map, replies),
@@ -273,7 +279,11 @@ function summarizeSizing(
   const isKnown = dataSize?.isComplete === true && stayingNodesOf(map).every((node) => replies.has(node));
   return {
     dataSize,
-    advice: [...adviceFor(map, replies, dataSize?.bytes ?? 0), ...pipelineAdviceFor(map, replies.values())],
+    advice: [
+      ...adviceFor(map, replies, dataSize?.bytes ?? 0),
+      ...pipelineAdviceFor(map, replies.values()),
+      ...orderAdviceFor(map, replies.values()),
+    ],
     recommendedShards: isKnown ? recommendationFor(map, replies, dataSize.bytes) : undefined,
   };
 }

@@ -120,6 +120,11 @@ function Moves({ moves, cluster }: { readonly moves: readonly SlotMove[]; readon
         are served meanwhile.
         {moves.length > MOVES_SHOWN_MAX && ` These are the first ${MOVES_SHOWN_MAX} of ${moves.length} ranges.`}
       </p>
+      {cluster.splitWarning && (
+        <p role="note">
+          <strong>Warning:</strong> <Prose text={cluster.splitWarning.join(" ")} />
+        </p>
+      )}
       <Table label="Plan" minor={[4]} columns={["Slots", "From", "To", ">Size"]}>
         {moves.slice(0, MOVES_SHOWN_MAX).map((move) => (
           <tr>

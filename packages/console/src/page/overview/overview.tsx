@@ -45,7 +45,9 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
       </section>
       {cluster.advice.map(({ text, command, manual }) => (
         <Card title="Advice">
-          <p>{text}</p>
+          <p>
+            <Prose text={text} />
+          </p>
           <p class="muted">
             Read <code>{manual}</code> in the manual, then consider <code>{command}</code>.
           </p>

@@ -22,6 +22,7 @@ import {
 } from "../options/layout-options.ts";
 import { integerIn, parsePort } from "../options/options.ts";
 import { addTlsOptions, type TlsOptions } from "../options/tls-options.ts";
+import { warnOfSeveralShards } from "../second-shard.ts";
 
 interface CreateOptions extends ReportOptions, TlsOptions, HostLayout, Partial<Record<PortName, number>> {
   readonly machines: readonly AgentAddress[];
@@ -83,6 +84,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
     zones,
   });
   writeText(describePlan(location, creation.file, machines.length));
+  warnOfSeveralShards(creation.file);
   let interrupted = false;
   const stop = (): void => {
     interrupted = true;

@@ -22,9 +22,11 @@ interface Stage {
   /** The number of slots of `MOVE` that have moved. */
   readonly moved?: number;
   readonly isRunning?: boolean;
+  readonly hasOneShard?: boolean;
+  readonly isOrdered?: boolean;
 }
 
-function mapAt(plan: ClusterMap, { version, moved = 0, isRunning = false }: Stage): ClusterMap {
+function mapAt(plan: ClusterMap, { version, moved = 0, isRunning = false, hasOneShard = false }: Stage): ClusterMap {
   const [one, two] = plan.shards as [ClusterMap["shards"][0], ClusterMap["shards"][0]];
   const shards = [
     { ...one, slots: [{ from: moved, to: 8191 }] },
@@ -35,7 +37,7 @@ function mapAt(plan: ClusterMap, { version, moved = 0, isRunning = false }: Stag
   return {
     ...plan,
     version,
-    shards,
+    shards: hasOneShard ? [{ ...one, slots: [{ from: 0, to: 16_383 }] }] : shards,
     slotlessShards: [coordinator],
     coordinator: coordinator.group,
     ...(isRunning && { reshard }),
@@ -95,8 +97,10 @@ async function run(command: string, stages: Stage[], orderReply?: string): Promi
     });
   });
   const http = createHttpServer((_, response) => {
-    const map = mapAt(plan, stages.shift() as Stage);
-    response.end(JSON.stringify({ ...statusOf(map, [...map.nodes.keys()][0] as NodeId), map: clusterMapToJson(map) }));
+    const stage = stages.shift() as Stage;
+    const map = mapAt(plan, stage);
+    const shown = { ...clusterMapToJson(map), settings: { orderedPipelines: stage.isOrdered ?? false } };
+    response.end(JSON.stringify({ ...statusOf(map, [...map.nodes.keys()][0] as NodeId), map: shown }));
   });
   const [respPort, httpPort] = [await listen(resp), await listen(http)];
   const file = fileWith([httpPort, 2, 3]);
@@ -104,6 +108,15 @@ async function run(command: string, stages: Stage[], orderReply?: string): Promi
   const plan = bootstrapPlan({ ...file, replicas: 1, nodes });
   return runCli(registerReshard, [...command.split(" "), "--http-port", `${httpPort}`]);
 }
+
+test.each([
+  [{ hasOneShard: true, isOrdered: true }, /^warning: .* slower .*\n.*`--ordered-pipelines no`.*\n$/],
+  [{ hasOneShard: true }, /^warning: .* in any order.*\n`CONFIG SET ordered-pipelines yes`.*\n$/],
+  [{ isOrdered: true }, /^$/],
+])("only the move to a second shard warns of shared connections: %j", async (stage, warning) => {
+  const result = await run("move-slots 0-1 --to 2 --dry-run", [{ version: 5, ...stage }], MOVE_REPLY);
+  expect(result).toMatchObject({ code: 0, err: expect.stringMatching(warning) });
+});
 
 const COMPLETE = "The move is complete. The cluster has 2 shards.\n";
 

@@ -17,6 +17,7 @@ import {
 import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
 import { parseShardCount, type ShardCount } from "../options/layout-options.ts";
 import { integerIn } from "../options/options.ts";
+import { warnOfFirstSplit } from "../second-shard.ts";
 import { waitForCluster } from "../wait.ts";
 import { isReadOnly, refusalOf } from "./members.ts";
 import { followMove } from "./reshard-follow.ts";
@@ -215,7 +216,7 @@ async function move(
   // A dry run validates the order and tells which slots would move. Those are measured before the order is given,
   // because their owners change afterwards.
   const planned = await sendOrder(client, status, [...order, "DRYRUN"]);
-  if (planned.length > 0) warnOfPipelineOrder(status);
+  if (planned.length > 0) warnOfFirstSplit(status);
   const slotBytes = await measureSlots(client, status, planned);
   const moves = dryRun ? planned : await sendOrder(client, status, order);
   const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
@@ -234,13 +235,6 @@ async function move(
     dryRun ? "Nothing was changed." : "They move in the background. `sherd cluster reshard --wait` shows the progress.",
   );
   return { ok: true, state: dryRun ? "planned" : "started", ...plan };
-}
-
-function warnOfPipelineOrder({ groups, orderedPipelines }: ClusterStatus): void {
-  if (orderedPipelines === true || groups.filter(({ slots }) => slots.length > 0).length > 1) return;
-  process.stderr.write(
-    "warning: With one shard, a pipeline's commands take effect in order. After this split, those for different shards may not. To keep the order, run `CONFIG SET ordered-pipelines yes`.\n",
-  );
 }
 
 /** Sends an order to move slots, and returns its moves. */
