@@ -3,7 +3,6 @@ import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { type ErrorReply, LANE_REFUSALS, NIL, READ_ONLY, type Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { CoordinationReason, NodeApi } from "../../node/index.ts";
-import { pipelineOrderOf } from "../../replication/cluster/index.ts";
 import { AtomicRead, AtomicReadOrder, type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
 import { isReadOnlyFor, recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
@@ -171,7 +170,7 @@ export class RequestSender {
   #admit(request: InFlightRequest): boolean {
     const client = this.#client;
     if (this.#node.ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
-    const mode = client.orderedPipelines ?? client.proxyOrder ?? pipelineOrderOf(this.#node.map);
+    const mode = this.#shared.pipelineOrderFor(client);
     const isOrdered = mode === true;
     if (this.#shared.pause.holds(request.isWrite)) return false;
     this.#order.prepare(request, mode === "slot");

@@ -4,6 +4,7 @@ import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
+import { type PipelineOrder, pipelineOrderOf } from "../../../replication/cluster/index.ts";
 import { SentinelPrimary, type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
 import { CommandEvents } from "../../event-log/index.ts";
@@ -128,6 +129,11 @@ export class SharedState {
     const randomBytes = (count: number): Uint8Array => serverInfo.secrets.randomBytes(count);
     this.dispatcher = new Dispatcher(node, () => serverInfo.uptimeMs(), randomBytes);
     this.indexes = new Indexes(node, this.dispatcher, randomBytes);
+  }
+
+  /** The value of `ordered-pipelines` that applies to the client. */
+  pipelineOrderFor(client: Client): PipelineOrder {
+    return client.orderedPipelines ?? client.proxyOrder ?? pipelineOrderOf(this.node.map);
   }
 
   get publicIdOffset(): number {

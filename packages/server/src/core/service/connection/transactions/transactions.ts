@@ -22,7 +22,6 @@ import {
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
-import { pipelineOrderOf } from "../../../replication/cluster/index.ts";
 import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import { TransactionEvents } from "../../event-log/index.ts";
 import { isReadOnlyFor } from "../../keyspace/index.ts";
@@ -100,12 +99,6 @@ export class Transactions implements TransactionState {
     this.#shared = shared;
     this.#localCommands = localCommands;
     this.#watches = new Watches(shared.input);
-  }
-
-  get #isOrdered(): boolean {
-    return (
-      (this.#client.orderedPipelines ?? this.#client.proxyOrder ?? pipelineOrderOf(this.#shared.node.map)) === true
-    );
   }
 
   get #shardOf(): ShardOf | undefined {
@@ -456,7 +449,8 @@ export class Transactions implements TransactionState {
     request.isRound = isRound;
     request.combinesShards =
       (isRound || multi.isJoined) && multi.crossSlotError !== undefined && !multi.needsCoordinator;
-    if (isRound && !isCoordinated && multi.combinesSlots && !this.#isOrdered) node.pathCounts.splittableRounds += 1;
+    if (isRound && !isCoordinated && multi.combinesSlots && this.#shared.pipelineOrderFor(this.#client) !== true)
+      node.pathCounts.splittableRounds += 1;
     request.selects = multi.selects;
     if (multi.publishes) request.pubsub = node.pubsub;
     request.events = multi.events;
