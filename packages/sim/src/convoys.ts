@@ -22,6 +22,10 @@ const IDLE_MS = 200;
 const CONTENTION_MS = 1_000;
 const REPLY_MS_MAX = 400;
 const CROSS_SHARD_CLIENTS = 4;
+/** After this long without a conflict, the coordinator trusts its cached rows again. */
+const TRUST_MS = 1_200;
+/** This is shorter than a batch, so that the coordinator's queue is never empty. */
+const ARRIVAL_MS = 2;
 
 /** With two shards, the keys `a` and `b` are in different ones. */
 const INCR: Argv = ["incr", "a"];
@@ -82,10 +86,37 @@ class Run extends Harness {
 
     this.#isOver = true;
     this.waitUntil("the last replies", () => this.#callers === 0);
+    this.#writeAmongUnbrokenBatches(hostAt(0), hostAt(1));
     const total = Number(this.repeatUntilDone("last reader", SETUP, [["get", "a"]]));
     if (total !== this.#counts.size) throw new Violation(IN_ORDER, `${this.#counts.size} increments gave ${total}`);
     this.checkReplicas();
     return total;
+  }
+
+  /** Batches leave no gap between their locks only if they need no fetch, so the key must not have been busy before. */
+  #writeAmongUnbrokenBatches(sender: SimHost, writer: SimHost): void {
+    const { world } = this;
+    const sendWhile = (continues: () => boolean, msMax: number): void => {
+      for (const untilMs = world.nowMs + msMax; continues() && world.nowMs < untilMs; this.runFor(ARRIVAL_MS))
+        this.#start(sender, this.#crossShards(world.nowMs));
+    };
+    // A pass that seems long, or a log time ahead of the coordinator's clock, would leave a gap too.
+    for (const host of this.hosts) {
+      host.heal();
+      host.clocks.isExact = true;
+    }
+    this.#start(sender, this.#crossShards(world.nowMs));
+    this.runFor(TRUST_MS);
+    sendWhile(() => true, IDLE_MS / 2);
+    const write = { isDone: false };
+    this.#start(writer, this.#incrementOnce(write));
+    sendWhile(() => !write.isDone, REPLY_MS_MAX);
+    this.waitUntil("the replies after unbroken batches", () => this.#callers === 0);
+  }
+
+  *#incrementOnce(write: { isDone: boolean }): Caller {
+    this.#record(yield [INCR]);
+    write.isDone = true;
   }
 
   #coordinated(): number {
