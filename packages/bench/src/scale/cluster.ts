@@ -39,6 +39,7 @@ const NODE_BUSY_MAX = 1.2;
 const STAGES: readonly { readonly routes: readonly Route[]; readonly proxyArgs?: readonly string[] }[] = [
   { routes: ["cluster"] },
   { routes: ["unordered"], proxyArgs: ["--ordered-pipelines", "no"] },
+  { routes: ["slot"], proxyArgs: ["--ordered-pipelines", "slot"] },
   { routes: ["pool", "proxy"], proxyArgs: [] },
 ];
 

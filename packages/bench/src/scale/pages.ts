@@ -37,12 +37,11 @@ export function capacityBlockOf(results: Results): string {
     const cells = sizes.map((size) => measured.find(({ nodes }) => nodes === size));
     const [first, last] = [cells[0], cells.at(-1)];
     const growth = factor(first && last && last.perSecond / first.perSecond);
-    const coordinator = last === undefined ? "" : percent(last.coordinatorShare);
-    return [[LOAD_LABELS[row.load], ROUTE_LABELS[row.route], ...cells.map(rateOf), growth, coordinator]];
+    return [[LOAD_LABELS[row.load], ROUTE_LABELS[row.route], ...cells.map(rateOf), growth]];
   });
   const head = ["load", "client", ...sizes.map((nodes) => `${nodes} nodes`)];
   return paragraphs(
-    table([...head, `${sizes.at(-1)} / ${sizes[0]}`, `coordinator, ${sizes.at(-1)} nodes`], rows),
+    table([...head, `${sizes.at(-1)} / ${sizes[0]}`], rows),
     NOTES.flatMap(([mark, appliesTo, text]) => (all.some(appliesTo) ? `${mark} ${text}` : [])).join("\n"),
     `Measured ${[...new Set(all.map(conditionsOf))].join(", and ")}.`,
   );

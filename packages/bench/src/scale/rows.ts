@@ -10,6 +10,7 @@ export const LOAD_LABELS = {
 export const ROUTE_LABELS = {
   cluster: "cluster client",
   unordered: "proxy, shared connections, unordered",
+  slot: "proxy, shared connections, ordered by slot",
   pool: "proxy, pools",
   proxy: "proxy, shared connections",
 } as const;
@@ -36,6 +37,7 @@ export const ROWS: readonly Row[] = [
   row("bullmq", "proxy"),
   row("tagged", "cluster"),
   row("mixed", "unordered"),
+  row("mixed", "slot"),
 ];
 
 /** Parses `--rows`, which lists names of rows, loads or routes. */

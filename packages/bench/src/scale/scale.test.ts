@@ -28,14 +28,14 @@ const cell = (row: string, nodes: number, perSecond: number, more: Partial<Cell>
 test("the table and the chart show the rates by size, and mark those that the nodes have not limited", () => {
   const pages = pagesOf({
     scale: Object.fromEntries([
-      cell("sessions-cluster", 12, 4_000, { hostBusy: 0.95, coordinatorShare: 0.25 }),
+      cell("sessions-cluster", 12, 4_000, { hostBusy: 0.95 }),
       cell("sessions-cluster", 3, 1_000),
       cell("limiter-cluster", 3, 9_000, { nodesBusy: [0.5], isLevel: false }),
     ]),
   });
   const [page, chart = ""] = [pages.get("docs/run/performance.md"), pages.get("docs/run/scale.svg")];
-  expect(page).toContain("| sessions | cluster client | 1,000/s | 4,000/s † | 4.0 | 25 % |");
-  expect(page).toContain("| rate limiter | cluster client | 9,000/s ‡ § | | | |");
+  expect(page).toContain("| sessions | cluster client | 1,000/s | 4,000/s † | 4.0 |");
+  expect(page).toContain("| rate limiter | cluster client | 9,000/s ‡ § | | |");
   expect(page).toContain("† The host");
   expect(chart.match(/(?<="bar".*height=")\d+/g)).toEqual(["31", "124"]);
   expect(chart).toContain(">4,000†<");
