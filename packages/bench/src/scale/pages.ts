@@ -1,7 +1,7 @@
 /** Generates the table from the results. */
 import { factor, figure } from "../published/figures.ts";
 import { paragraphs, table } from "../published/tables.ts";
-import { bottleneckOf, type Cell, cellsOf, percent, type Results, sizesOf } from "./results.ts";
+import { bottleneckOf, type Cell, cellsOf, type Results, sizesOf } from "./results.ts";
 import { LOAD_LABELS, ROUTE_LABELS, ROWS } from "./rows.ts";
 
 const NOTES: readonly (readonly [mark: string, appliesTo: (cell: Cell) => boolean, text: string])[] = [
