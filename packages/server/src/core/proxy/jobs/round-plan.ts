@@ -39,7 +39,7 @@ class Traits {
     this.lookups += Number(kind === "lookup");
     this.bytes += bytes.length;
     this.isLong ||= kind === "longWrite";
-    // EVAL_RO keeps its source on the client's home, and may take too long for a lane of reads.
+    // A read-only script may take too long for a lane of reads, and EVAL_RO keeps its source on only one node.
     if (kind === "script" && !command.mayWrite) this.shard = NO_SHARD;
     if (kind !== "script" || !hasSeveralShards(caller)) return;
     const { scripts } = caller.shared;
