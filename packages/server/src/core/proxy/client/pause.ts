@@ -70,6 +70,12 @@ export class Pause {
       if (sites.route !== target || env.monotonicMs() >= untilMs) return;
   }
 
+  /** The client's commands can no longer be sent, however long they wait. */
+  onAbandoned(why: string): void {
+    const text = `The command had no effect, and the proxy disconnects this client, because ${why}`;
+    this.lastError = errorFrame(noEffectError("CLUSTERDOWN", text));
+  }
+
   wakeAtTick(): void {
     this.#shared.sleepers.add(this.#client);
   }

@@ -195,6 +195,7 @@ export class Upstream implements LinkHandler, Watched {
   /** The client's data or state is lost, so none of its commands may be sent any more. */
   abandon(why: string): void {
     this.#isUnusable = true;
+    this.pause.onAbandoned(why);
     this.#owner.dismiss(why);
   }
 

@@ -13,6 +13,8 @@ import { Silence, SLOW_MS } from "./silence.ts";
 const HANDSHAKE_MS_MAX = 10_000;
 /** A node of 0.8.0 cannot say whether it works on a request. This is longer than its own timeouts, and than WAIT. */
 const UNCONFIRMED_MS_MAX = 75_000;
+/** A coordinator of 0.8.0 aborts a batch for each copy of a write, so behind a healthy node, hedges wait this long. */
+const OLD_COORDINATOR_HEDGE_MS = 5_000;
 /** A larger request is costly to send twice. */
 const SMALL_JOB_BYTES_MAX = 256 * 1024;
 /** A large request is hedged later, by the time that it would take at this rate. */
@@ -111,13 +113,20 @@ export class Watchdog {
     return !this.#upstream.isPinned && (sites.detour ?? sites.alternativeTo(target, true)) !== undefined;
   }
 
-  #mayHedge({ isNodeWorking }: Silence): boolean {
+  #mayHedge({ isNodeWorking, ms }: Silence): boolean {
     const { sites, hedges } = this.#shared;
     const { hedging } = this.#exchange.options;
     if (hedging === undefined || this.#backOffMs > 0 || this.#upstream.isPinned || !hedges.isAvailable) return false;
+    if (ms < OLD_COORDINATOR_HEDGE_MS && this.#mayUseOldCoordinator) return false;
     // If a hedge is waiting too, the shard is probably slow, and a third attempt would add to that.
     if (hedging === "cheap" && this.#upstream.jobBytes <= SMALL_JOB_BYTES_MAX && this.hedge === undefined) return true;
     return !isNodeWorking || sites.detour !== undefined || sites.active?.choice.isHealthy === false;
+  }
+
+  get #mayUseOldCoordinator(): boolean {
+    const { greeted, target } = this.#upstream;
+    if (greeted === undefined || greeted.connection !== undefined) return false;
+    return target?.site.hasSeveralShards === true && target.site.choice.isHealthy;
   }
 
   #hedgeIfDue(silence: Silence, from: Target): void {
