@@ -42,7 +42,7 @@ export interface TransactionOptions {
 function orderModesOf(random: Random, shared: WorkloadOptions, options: TransactionOptions): OrderModes {
   const { hosts, hasMoves, movingSlot } = options;
   const tags = Array.from({ length: ORDERED_SLOTS }, (_, at) =>
-    hashTagOfSlot(((movingSlot ?? 0) + Math.floor((at * SLOT_COUNT) / ORDERED_SLOTS)) % SLOT_COUNT),
+    hashTagOfSlot(((movingSlot ?? 0) + Math.floor((at * SLOT_COUNT) / ORDERED_SLOTS)) % SLOT_COUNT).slice(1, -1),
   );
   const shardOf = (tag: string): number | undefined =>
     hosts.find(({ node }) => node !== undefined)?.node?.shardOf(slotOfKey(utf8Bytes(tag)));
