@@ -67,6 +67,26 @@ test("a client is refused only if all nodes are full", () => {
   expect([run.connect().ask("INCR n"), first.ask("INCR n")]).toEqual([["7"], ["8"]]);
 });
 
+test("an overflow home that needs a password keeps its clients while it is full", () => {
+  const site = new ProxiedSite(1);
+  site.direct().ask("ACL SETUSER default >pw");
+  site.scenario.runFor(300);
+  const run = new LaneScenario(site);
+  run.routed("AUTH pw");
+  const [home, other] = site.scenario.others(run.node);
+  for (const host of [run.node, other!]) leaveRoom(host, 0);
+  const subscriber = run.connect();
+  subscriber.ask("AUTH pw");
+  expect(run.homeOf(subscriber).host.name).toBe(home!.name);
+  subscriber.ask("SUBSCRIBE c");
+  // A full node closes connections that have not logged in. Here, other clients take all places that this frees.
+  leaveRoom(home!, -1);
+  run.runFor(300);
+  site.wallMs += 60_000;
+  run.runFor(3_000);
+  expect(subscriber.isClosed).toBe(false);
+});
+
 test.each(["dies", "hangs"])("the clients of an overflow home that %s fare as those of the proxy's node", (fault) => {
   const run = new LaneScenario(new ProxiedSite(1));
   const { site, node } = run;

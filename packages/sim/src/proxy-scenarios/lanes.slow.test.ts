@@ -92,6 +92,14 @@ describe("writes and order", () => {
     expect(client.take(4)).toEqual(["nil", "new", "new", "new"]);
   });
 
+  test("a lane splits no read by shard, because its client may have asked for atomic ones", () => {
+    const { run, site, change } = start();
+    change("CONFIG SET atomic-multi-key-commands no", "CONFIG SET atomic-multi-key-commands yes");
+    const lane = site.direct(run.node);
+    lane.ask(`SHERD.VIA outdatedmap LANE ${run.node.node!.map.shards[0]!.group}`);
+    expect(lane.ask("MGET {a} {b}", "EXISTS {a} {b}")).toEqual([error("MOVED"), error("MOVED")]);
+  });
+
   test("a script that needs another shard goes home without the other clients of its lane", () => {
     const { run, client, k } = start();
     const other = run.routed();
@@ -426,6 +434,13 @@ describe("leaders and sites", () => {
     run.runFor(1_000);
     run.openLanes(client, "SET k standby");
     expect([run.lanes.length, standby.direct().ask("MGET k n")]).toEqual([0, ["[standby nil]"]]);
+  });
+
+  test("lanes find the leaders if a node of 0.8.0 has listed the addresses in another order", () => {
+    const site = shared();
+    site.editReply = (text) => text.replace(/("addresses":\[)(\{.*?\}),(.*?)\]/, "$1$3,$2]");
+    const { run, client, k } = start({}, site);
+    expect(run.trace(client, `INCR ${k}`)).toEqual(onLanes("1"));
   });
 
   test.each(["home", "leader"])("no lane is used while the %s does not announce them", (role) => {

@@ -205,6 +205,8 @@ export class ProxiedSite implements ProxySite {
   /** Changes what the proxy writes. */
   edit: ((text: string) => string) | undefined;
   editReply: ((text: string, wire: Wire) => string) | undefined;
+  /** The time by which the nodes judge the age of connections. It stands still. */
+  wallMs = 0;
   /** The number of proxies that have been started for this site. */
   proxies = 0;
   /** The hosts to which the names lead. */
@@ -222,6 +224,7 @@ export class ProxiedSite implements ProxySite {
     let draws = 0;
     const serverInfoOf = () => ({
       respPortMode: "single" as const,
+      wallMs: () => this.wallMs,
       secrets: {
         sha256Hex: (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex"),
         randomBytes: (count: number) =>

@@ -36,6 +36,7 @@ export {
   type LanesView,
   type NodeView,
   proxyCommands,
+  sortedAddresses,
   type Topology,
   VIEW_CONNECTIONS_MAX,
   WAITS_FOR_NODE,

@@ -13,6 +13,8 @@ const REDIAL_MS_MAX = 2_000;
 export interface PeerOwner extends Pick<ProbeOwner, "knownVersion" | "epoch"> {
   readonly network: Pick<Network, "dial">;
   readonly addresses: ReadonlyMap<string, Address>;
+  /** The AUTH command for probes, if the proxy has one. */
+  readonly login: Uint8Array | undefined;
   accepts(view: NodeView): boolean;
 }
 
@@ -24,6 +26,7 @@ export class Peer implements ProbeOwner {
   idleMs = 0;
   readonly #owner: PeerOwner;
   #redialMs: number = REDIAL_MS_FIRST;
+  #refusedLogin: Uint8Array | undefined;
 
   constructor(owner: PeerOwner, address: Address) {
     this.#owner = owner;
@@ -68,8 +71,16 @@ export class Peer implements ProbeOwner {
     return this.#owner.epoch;
   }
 
-  onView(): void {
+  /** A crowded node closes a probe that has not logged in, and may have no room for the next one. */
+  onView(probe: Probe, view: NodeView): void {
     this.#redialMs = REDIAL_MS_FIRST;
+    if (!view.needsPassword || view.room === "ample" || probe.login !== undefined) return;
+    const { login } = this.#owner;
+    if (login !== undefined && login !== this.#refusedLogin && this.view !== undefined) probe.ask(login);
+  }
+
+  onLoginRefused(login: Uint8Array): void {
+    this.#refusedLogin = login;
   }
 }
 

@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { RateLimitedLog, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Network } from "../../env/index.ts";
-import type { NodeView } from "../../execution/commands/index.ts";
+import { type NodeView, sortedAddresses } from "../../execution/commands/index.ts";
 import type { ProxyEnv, ProxySite } from "../options.ts";
 import { type Address, addressText } from "../wire/index.ts";
 import { type ChoiceOwner, NodeChoice, PATIENCE_MS } from "./node-choice.ts";
@@ -42,7 +42,7 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
   readonly #env: ProxyEnv;
   readonly #log: RateLimitedLog;
   readonly #listener: SiteListener;
-  /** The addresses of the latest map in its order, and those of the leaders by shard. */
+  /** The sorted addresses of the latest map, and those of the leaders by shard. */
   #nodes: readonly string[] = [];
   #leaders: ReadonlyMap<number, string | undefined> = new Map();
   #ownLogin: Uint8Array | undefined;
@@ -68,6 +68,10 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
 
   get hasSeveralShards(): boolean {
     return this.sessions.hasSeveralShards;
+  }
+
+  get login(): Uint8Array | undefined {
+    return this.#ownLogin ?? this.#clientLogin;
   }
 
   /** Returns the shard's leader, as the site's node has last named it. */
@@ -166,7 +170,7 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
       // A recovery from a lost quorum can lower the map's version, so the node in use is believed while it serves.
       if (view.mapVersion >= (this.view?.mapVersion ?? 0) || (isCurrent && this.choice.isServing)) this.#adopt(view);
       if (isCurrent) this.#learnLeaders(view);
-      const login = this.#ownLogin ?? this.#clientLogin;
+      const { login } = this;
       // A node tells a connection that has not authenticated no addresses, and may close it.
       const needsLogin = isCurrent && view.needsPassword && view.isMapCurrent && probe.login === undefined;
       if (needsLogin && login !== undefined) probe.ask(login);
@@ -220,7 +224,7 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
     this.view = view;
     if (view.topology === undefined) return;
     this.knownVersion = view.mapVersion;
-    this.#nodes = view.topology.addresses.map(addressText);
+    this.#nodes = sortedAddresses(view.topology.addresses).map(addressText);
     this.sessions.setSlots(view.topology.slots);
     this.addresses = new Map([
       ...this.#seeds,

@@ -68,6 +68,8 @@ export function via([given, ...rest]: readonly Uint8Array[], client: Client, sha
     if (options.lane === null || shared.areConnectionsScarce) return NO_LANE;
     client.lane = new Lane(options.lane, client.socket);
     client.name = `sherd-lane-${options.lane}`;
+    // The lane then refuses a read of several shards, which it could otherwise split against its client's wish.
+    client.atomicMultiKeyCommands = true;
   }
   for (const { group } of shared.node.map.shards)
     if (options.hasWrittenAnywhere === true || options.writtenShards.has(group)) client.recordWrite(group);

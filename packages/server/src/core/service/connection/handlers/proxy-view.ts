@@ -8,6 +8,7 @@ import {
   parseInt64,
   type Reply,
   SYNTAX_ERROR,
+  sortedAddresses,
   type Topology,
   VIEW_CONNECTIONS_MAX,
   WAITS_FOR_NODE,
@@ -21,11 +22,11 @@ const CONNECTION_NAME_BYTES_MAX = 40;
 
 const ON_CLUSTER_PORT = err("this is the cluster port; give the proxy the RESP ports, which are 6379 by default");
 
-/** All nodes list the nodes of one map in the same order. */
-const nodesOf = ({ nodes }: ClusterMap) => [...nodes.values()].sort((left, right) => (left.id < right.id ? -1 : 1));
+const addressesOf = ({ nodes }: ClusterMap): Topology["addresses"] =>
+  Array.from(nodes.values(), ({ addresses }) => ({ host: addresses.host, port: addresses.respPort }));
 
 const topologyOf = (map: ClusterMap): Topology => ({
-  addresses: nodesOf(map).map(({ addresses }) => ({ host: addresses.host, port: addresses.respPort })),
+  addresses: addressesOf(map),
   slots: layoutOf(map).map(({ from, to, group }) => [from, to, group]),
 });
 
@@ -88,10 +89,12 @@ export class ProxyView {
   #lanesFor({ isAuthenticated }: Client): LanesView | undefined {
     const { node, serverInfo, pause, monitors, settings } = this.#shared;
     if (serverInfo.respPortMode !== "single" || pause.holds(true)) return undefined;
-    const nodes = nodesOf(node.map).map(({ id }) => id);
+    const sorted = sortedAddresses(addressesOf(node.map));
     const leaders = (isAuthenticated ? node.map.shards : []).flatMap(({ group }) => {
       const leader = node.leaderOf(group)?.node;
-      return leader !== undefined && node.isUp(leader) ? [[group, nodes.indexOf(leader)] as const] : [];
+      const own = leader !== undefined && node.isUp(leader) ? node.map.nodes.get(leader)?.addresses : undefined;
+      const at = sorted.findIndex(({ host, port }) => host === own?.host && port === own.respPort);
+      return at < 0 ? [] : [[group, at] as const];
     });
     return { leaders, isMonitored: monitors.size > 0, timeoutSeconds: settings.timeoutSeconds };
   }

@@ -42,7 +42,7 @@ export interface NodeView {
 }
 
 export interface LanesView {
-  /** The leaders that the node reaches, as places in `Topology.addresses`. It is empty before authentication. */
+  /** The leaders that the node reaches, as places in `sortedAddresses`. It is empty before authentication. */
   readonly leaders: readonly (readonly [shard: number, node: number])[];
   /** A client of this node uses MONITOR, and would miss the commands that go to other nodes. */
   readonly isMonitored: boolean;
@@ -71,6 +71,13 @@ export interface Topology {
   /** The owners of all slots, in ascending order. */
   readonly slots: readonly (readonly [from: number, to: number, shard: number])[];
 }
+
+/** Nodes list the addresses in no particular order, and the topology may come from another node than the leaders. */
+export const sortedAddresses = (addresses: Topology["addresses"]): Topology["addresses"] =>
+  [...addresses].sort((left, right) => {
+    if (left.host === right.host) return left.port - right.port;
+    return left.host < right.host ? -1 : 1;
+  });
 
 /** The reply to SHERD.VIA. Later releases may add fields, but must keep these. */
 export interface ConnectionState {
