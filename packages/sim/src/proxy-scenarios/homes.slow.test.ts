@@ -67,6 +67,22 @@ test("a client is refused only if all nodes are full", () => {
   expect([run.connect().ask("INCR n"), first.ask("INCR n")]).toEqual([["7"], ["8"]]);
 });
 
+test.each([0, 1])("an abandoned write is cancelled through the only node that has room (%i)", (at) => {
+  const run = new ProxyScenario(new ProxiedSite(1));
+  const { site, node } = run;
+  const [client, next] = [run.connect(), run.connect()];
+  for (const each of [client, next]) each.ask("SET k first");
+  const zombie = site.delayRequest("old", () => client.send("SET k old"));
+  run.runFor(250);
+  for (const host of [node, site.scenario.others(node)[at]!]) leaveRoom(host, -2);
+  client.events!.onClose();
+  next.send("SET k new");
+  expect(next.take(1, 2_000)).toEqual(["OK"]);
+  zombie.deliver();
+  run.runFor(500);
+  expect(next.ask("GET k")).toEqual(["new"]);
+});
+
 test("an overflow home that needs a password keeps its clients while it is full", () => {
   const site = new ProxiedSite(1);
   site.direct().ask("ACL SETUSER default >pw");

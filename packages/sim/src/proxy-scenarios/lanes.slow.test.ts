@@ -443,6 +443,17 @@ describe("leaders and sites", () => {
     expect(run.trace(client, `INCR ${k}`)).toEqual(onLanes("1"));
   });
 
+  test("a node whose CLIENT PAUSE would not reach the others announces no lanes", () => {
+    const { site, leader } = start();
+    const node = leader.connections!;
+    const { serverInfo } = node;
+    const announcesLanes = (): boolean => site.direct(leader).ask("SHERD.VIEW")[0]!.includes('"lanes":');
+    expect(announcesLanes()).toBe(true);
+    Object.assign(node, { serverInfo: Object.create(serverInfo, { respPortMode: { value: "standalone" } }) });
+    onTestFinished(() => void Object.assign(node, { serverInfo }));
+    expect(announcesLanes()).toBe(false);
+  });
+
   test.each(["home", "leader"])("no lane is used while the %s does not announce them", (role) => {
     const { run, site, client, k, leader } = start();
     const old = role === "home" ? run.node : leader;

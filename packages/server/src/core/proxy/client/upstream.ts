@@ -6,12 +6,12 @@ import {
   addressText,
   type Frame,
   isError,
+  isFullNode,
   isRetryable,
   Link,
   type LinkHandler,
   lineOf,
   newToken,
-  startsWith,
 } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
 import { Exchange, type ExchangeOptions } from "./exchange.ts";
@@ -271,8 +271,7 @@ export class Upstream implements LinkHandler, Watched {
     const { log, env, sites } = this.#shared;
     if (isError(reply))
       log.log(env.monotonicMs(), "warn", "refused", "a node refuses connections", { error: lineOf(reply) });
-    if (!startsWith(reply, "-ERR max number of clients") || sites.overflow.onFull(target) || this.state !== undefined)
-      return;
+    if (!isFullNode(reply) || sites.overflow.onFull(target) || this.state !== undefined) return;
     this.#owner.output.push(reply);
     this.abandon("all nodes have too many clients");
   }

@@ -3,9 +3,11 @@ import { coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from ".
 import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv } from "../options.ts";
 import {
+  type Address,
   errorKindOf,
   type Frame,
   isError,
+  isFullNode,
   isOwnError,
   isRetryable,
   jsonOf,
@@ -43,6 +45,8 @@ interface Queue {
   /** `Sites.route` when the request was sent. */
   route: Target | undefined;
   failures: number;
+  /** The number of requests in a row that a full node has refused. */
+  refusals: number;
   dueMs: number;
 }
 
@@ -82,6 +86,7 @@ export class Cancellations {
       request: undefined,
       route: undefined,
       failures: 0,
+      refusals: 0,
       dueMs: 0,
     };
     this.#queues.set(shard, queue);
@@ -130,10 +135,7 @@ export class Cancellations {
       if (writes.size === WRITES_PER_REQUEST_MAX) break;
     }
     if (writes.size === 0) return;
-    // The proxy's node is the likely cause of the doubt, so the attempts alternate, and begin with another.
-    const avoidsRoute = (queue.failures % 2 === 0) === (route === this.#sites.target);
-    const other = this.#sites.alternativeTo(route, true);
-    const { address } = avoidsRoute ? (other ?? route) : route;
+    const address = this.#addressFor(queue, route);
     const opening = [encodeCommand(["SHERD.VIEW", `${site.knownVersion}`]), ...(this.#login ? [this.#login] : [])];
     const timeoutMs = Math.min(TIMEOUT_MS_FIRST * 2 ** queue.failures, REQUEST_MS_MAX);
     queue.route = route;
@@ -144,9 +146,23 @@ export class Cancellations {
       for (const [write, { length }] of writes)
         if (replies.length >= length && this.#judge(queue, write, replies.splice(0, length))) hasProgress = true;
         else if (replies.length < length) break;
-      queue.failures = hasProgress ? 0 : queue.failures + 1;
+      queue.refusals = all[0] !== undefined && isFullNode(all[0]) ? queue.refusals + 1 : 0;
+      // A refusal comes at once, so it is no reason for a longer timeout.
+      if (queue.refusals === 0) queue.failures = hasProgress ? 0 : queue.failures + 1;
       queue.dueMs = this.#env.monotonicMs() + (hasProgress ? 0 : RETRY_MS);
     });
+  }
+
+  /**
+   * The proxy's node is the likely cause of the doubt, so the attempts alternate, and begin with another. After a
+   * refusal by a full node, all nodes are tried in turn.
+   */
+  #addressFor({ failures, refusals }: Queue, route: Target): Address {
+    const addresses = refusals === 0 ? [] : [...route.site.addresses.values()];
+    if (addresses.length > 0) return addresses[(failures + refusals) % addresses.length] as Address;
+    const avoidsRoute = (failures % 2 === 0) === (route === this.#sites.target);
+    const other = this.#sites.alternativeTo(route, true);
+    return (avoidsRoute ? (other ?? route) : route).address;
   }
 
   /** Returns whether the write has completed a step. */

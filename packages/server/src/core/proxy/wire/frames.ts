@@ -183,6 +183,9 @@ export function isRetryable(frame: Frame, awaitsPromotion: boolean): boolean {
   return isRetryableError({ kind });
 }
 
+/** Whether the node has refused the connection because of `maxclients`. */
+export const isFullNode = (reply: Frame): boolean => startsWith(reply, "-ERR max number of clients");
+
 /** The errors with which a command on keys fails after it has run. The session stores them like any reply. */
 const RESULTS: ReadonlySet<string> = new Set(["ERR", "WRONGTYPE", "BUSYGROUP", "NOGROUP", "BUSYKEY", "INVALIDOBJ"]);
 /** Whether the error is the command's own. A node can give any other without asking the session. */

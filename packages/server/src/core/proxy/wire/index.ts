@@ -14,6 +14,7 @@ export {
   errorKindOf,
   type Frame,
   isError,
+  isFullNode,
   isNil,
   isOwnError,
   isRetryable,
