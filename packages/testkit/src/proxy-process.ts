@@ -15,6 +15,8 @@ export interface ProxyProcessOptions {
   readonly args?: readonly string[];
   /** A wrapper command. See `SherdProcess`. */
   readonly runner?: readonly string[];
+  /** The `sherd` executable of another version. */
+  readonly cli?: string;
 }
 
 const HOST = "127.0.0.1";
@@ -38,7 +40,7 @@ export class ProxyProcess extends SherdProcess {
     const args = ["proxy", "--url", urlOf(cluster), "--listen", `${HOST}:${port}`, "--supervised"];
     if (options.standby !== undefined) args.push("--standby-url", urlOf(options.standby));
     if (httpPort !== undefined) args.push("--http-listen", `${HOST}:${httpPort}`);
-    super([...args, ...(options.args ?? [])], options.runner);
+    super([...args, ...(options.args ?? [])], options.runner, options.cli);
     this.port = port;
     this.httpPort = httpPort;
   }

@@ -1,0 +1,101 @@
+/**
+ * Proxies of 0.8.0 and of this release keep their promise while the nodes are upgraded from 0.8.0 and rolled back, each
+ * after a kill (needs npm).
+ *
+ * Counters and ordered pipelines run on three shards. The new proxies use lanes once the nodes offer them.
+ */
+import { RespConnection } from "@sherd/client";
+import { type ProxyProcess, sherd } from "@sherd/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../harness/cluster.ts";
+import { textOf } from "../harness/counters.ts";
+import { startTestProxy } from "../harness/proxy.ts";
+import { historyHasRelease, releasedSherd } from "../harness/released.ts";
+import { Loops } from "../harness/reshard/loops.ts";
+
+/** With three shards, each has one of these hash tags. */
+const TAGS = ["{a}", "{b}", "{c}"];
+const PAUSE_MS = 30;
+/** Each client completes this many pipelines with each mixture of releases. */
+const PIPELINES_PER_STAGE = 10;
+
+/** Each pipeline increments its counters once. */
+const pipelinesOf = (name: string): string[][][] => {
+  const increments = (kind: string): string[][] => TAGS.map((tag) => ["INCR", `${name}:${kind}${tag}`]);
+  const script = "return redis.call('INCR', KEYS[1])";
+  return [
+    ...increments("alone").map((command) => [command]),
+    increments("ordered").flatMap((command) => [command, ["GET", command[1]!]]),
+    increments("script").map(([, key]) => ["EVAL", script, "1", key!]),
+    increments("transaction").flatMap((command) => [["MULTI"], command, ["EXEC"]]),
+    [["MULTI"], ...increments("cross-shard"), ["EXEC"]],
+  ];
+};
+
+/** Returns a function that tells the fewest pipelines that any of the proxy's clients has completed. */
+function runClients(loops: Loops, name: string, { host, port }: ProxyProcess): () => number {
+  const pipelines = pipelinesOf(name);
+  const counts = pipelines.map(() => 0);
+  for (const [at, commands] of pipelines.entries()) {
+    const connection = new RespConnection({ host, port });
+    onTestFinished(() => connection.destroy());
+    loops.repeat(`${name} ${at}`, PAUSE_MS, async (round) => {
+      const replies = await Promise.all(commands.map((command) => connection.call(command)));
+      const values = replies.flat().filter((reply) => reply !== "OK" && reply !== "QUEUED");
+      expect(new Set(values.map(textOf))).toEqual(new Set([`${round + 1}`]));
+      counts[at] = round + 1;
+    });
+  }
+  return () => Math.min(...counts);
+}
+
+async function laneCommandsOf({ host, httpPort }: ProxyProcess): Promise<number> {
+  const metrics = await (await fetch(`http://${host}:${httpPort}/metrics`)).text();
+  return Number(/^sherd_proxy_lane_commands_total (\d+)/m.exec(metrics)?.[1]);
+}
+
+test("no client of an old or a new proxy sees an error, or has a write lost or doubled", async ({ skip }) => {
+  if (!(await historyHasRelease())) skip("the git history lacks the releases");
+  const old = await releasedSherd("0.8.0");
+  const upgraded = new Set<string>();
+  const cli = (name: string): string | undefined => (upgraded.has(name) ? undefined : old);
+  const cluster = await TestCluster.start({ preset: "redis", shards: 3, cli });
+  const awaitReady = async ({ host, respPort } = cluster.firstNode): Promise<void> =>
+    expect(await sherd("wait", "--ready", "--url", `${host}:${respPort}`)).toMatchObject({ code: 0 });
+  await awaitReady();
+  const proxies = {
+    old: await startTestProxy(cluster, { cli: old }),
+    ordered: await startTestProxy(cluster, { http: true }),
+    unordered: await startTestProxy(cluster, { http: true, args: ["--ordered-pipelines", "no"] }),
+  };
+  const loops = new Loops();
+  const progress = Object.entries(proxies).map(([name, proxy]) => runClients(loops, name, proxy));
+
+  const awaitProgress = async (): Promise<void> => {
+    const goals = progress.map((count) => count() + PIPELINES_PER_STAGE);
+    const isReached = (): boolean => progress.every((count, at) => count() >= goals[at]!);
+    try {
+      await expect.poll(isReached).toBe(true);
+    } finally {
+      loops.expectNoErrors();
+    }
+  };
+  const replaceNodes = async (change: (name: string) => void): Promise<void> => {
+    for (const name of cluster.names) {
+      await cluster.kill(name);
+      await awaitProgress();
+      change(name);
+      await cluster.start(name);
+      await awaitReady(cluster.node(name));
+      await awaitProgress();
+    }
+  };
+  const laneCommands = (): Promise<number[]> => Promise.all([proxies.ordered, proxies.unordered].map(laneCommandsOf));
+
+  await awaitProgress();
+  expect(await laneCommands()).toEqual([0, 0]);
+  await replaceNodes((name) => upgraded.add(name));
+  expect(await laneCommands()).not.toContain(0);
+  await replaceNodes((name) => upgraded.delete(name));
+  console.log(await loops.stop());
+});
