@@ -54,36 +54,28 @@ const anonymousByDefault = (): Sabotage =>
     },
   }));
 
-/** `onLanes` has the requests whose last attempt has used a lane. */
-const laneAttempts = (
-  change: (original: Attempts, onLanes: WeakSet<Attempts>) => Partial<Attempts> & ThisType<Attempts>,
-): Sabotage =>
-  patched(Attempts, (original) => {
-    const onLanes = new WeakSet<Attempts>();
-    return {
-      ...change(original, onLanes),
-      send(to, ...rest) {
-        if (to instanceof Lane) onLanes.add(this);
-        else onLanes.delete(this);
-        original.send.call(this, to, ...rest);
-      },
-    };
-  });
-
 const lostWriteNotInDoubt = (): Sabotage =>
-  laneAttempts(({ judge }, onLanes) => ({
-    judge(reply, queueReplies) {
-      return reply === undefined && onLanes.has(this) ? "repeat" : judge.call(this, reply, queueReplies);
+  patched(Attempts, ({ onLaneEnd }) => ({
+    onLaneEnd() {
+      onLaneEnd.call(this, "refused");
     },
   }));
 
-const flightIgnored = (): Sabotage =>
-  laneAttempts(({ release }, onLanes) => ({
+function flightIgnored(): Sabotage {
+  /** The requests whose last attempt has used a lane. */
+  const onLanes = new WeakSet<Attempts>();
+  return patched(Attempts, ({ send, release }) => ({
+    send(to, ...rest) {
+      if (to instanceof Lane) onLanes.add(this);
+      else onLanes.delete(this);
+      send.call(this, to, ...rest);
+    },
     release() {
       if (onLanes.has(this)) this.onExchangeEnd(0);
       release.call(this);
     },
   }));
+}
 
 const staged = withProfile(LANES, [
   {
@@ -140,6 +132,12 @@ const staged = withProfile(LANES, [
     breaks: "lanes keep the order of a pipeline",
   },
   {
+    name: "lane-loss-leaves-no-doubt",
+    what: "a write that got no reply on its lane is repeated under a new sequence number",
+    make: lostWriteNotInDoubt,
+    breaks: "a write through a proxy takes effect once",
+  },
+  {
     name: "lane-write-not-cancelled",
     what: "the session of an abandoned write returns to the pool while the write is in flight on a lane",
     make: flightIgnored,
@@ -156,14 +154,6 @@ const drawn: readonly Bug[] = [
     workloads: ["proxies", "order-modes"],
     startsNew: true,
     breaks: "strict serializability",
-  },
-  {
-    name: "lane-loss-leaves-no-doubt",
-    what: "a write that got no reply on its lane is repeated under a new sequence number",
-    make: lostWriteNotInDoubt,
-    profile: "proxy",
-    workloads: ["proxies", "impatient-clients"],
-    breaks: "a write through a proxy takes effect once",
   },
 ];
 

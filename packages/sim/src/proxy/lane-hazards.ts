@@ -20,6 +20,7 @@ const OWN_RIGHTS = "a lane gives a client only the rights of its home";
 const OWN_DATABASE = "a lane uses its client's database";
 const IN_ORDER = "lanes keep the order of a pipeline";
 const NEVER_LATE = "an abandoned write never takes effect after a later one";
+const ONCE = "a write through a proxy takes effect once";
 const PATIENCE = { invariant: "a proxy serves on lanes", msMax: 30_000 };
 /** Each of the three nodes then leads one. */
 const SHARDS = 3;
@@ -81,6 +82,7 @@ class Run extends Harness {
     this.#orderReads(this.#layout);
     for (const mode of ["default", "slot"]) this.#orderWrites(this.#layout, mode);
     this.#abandonWrite(this.#layout, admin);
+    this.#loseReply(this.#layout);
     this.#separateUsers(this.#layout, admin);
     this.#revokeRights(this.#layout, admin);
     this.#setFirstPassword(this.#layout, admin);
@@ -150,6 +152,15 @@ class Run extends Harness {
     this.#network.network.unblock(this.#proxy.id, leader.info.id);
     this.runFor(DELAY_MS);
     this.#expect(NEVER_LATE, later, [`get ${far}abandoned`], "new");
+  }
+
+  /** The write runs on the leader, and is then repeated at home. */
+  #loseReply({ leader, far }: Layout): void {
+    const client = this.#connect();
+    this.#repeatUntilOnLanes(client, `set ${far}counter 0`);
+    this.#network.network.block(leader.info.id, this.#proxy.id);
+    this.#expect(ONCE, client, [`incr ${far}counter`], "1");
+    this.#network.network.unblock(leader.info.id, this.#proxy.id);
   }
 
   #separateUsers({ far }: Layout, admin: Client): void {
