@@ -3,6 +3,7 @@ import {
   type ClusterMap,
   MULTI_SLOT_SHARE_MAX,
   membershipOf,
+  pipelineOrderOf,
   recommendShards,
   SHARD_BYTES_MAX,
   type ShardRecommendation,
@@ -10,6 +11,7 @@ import {
 } from "../core/replication/cluster/index.ts";
 import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
 import { isMostlyOrdered } from "./order-advice.ts";
+import { ORDER_MANUAL } from "./second-shard.ts";
 import type { Advice } from "./types.ts";
 
 /** The result of `recommendShards` for a running cluster. */
@@ -38,11 +40,18 @@ function recommend(map: ClusterMap, dataBytes: number, multiSlotShare: number | 
   const texts = {
     nodes: "That is the lowest number that gives every node a replica.",
     data: `That keeps a shard within ${SHARD_BYTES_MAX / 1024 ** 3} GiB, so that a lost replica is soon rebuilt.`,
-    "multi-slot": `Recently, about ${Math.round(100 * (multiSlotShare ?? 0))}% of the requests used keys in several slots.`,
+    "multi-slot": describeMultiSlot(map, multiSlotShare ?? 0),
   };
   const isGuess = multiSlotShare === undefined && reason === "nodes" && shards > 1;
   const doubt = isGuess ? " Too few recent requests are known to tell how many would cross shards." : "";
   return { shards, reason, text: texts[reason] + doubt };
+}
+
+/** With order, the pipeline of a shared connection counts as one request with all its keys. */
+function describeMultiSlot(map: ClusterMap, share: number): string {
+  const text = `Recently, about ${Math.round(100 * share)}% of the requests used keys in several slots`;
+  if (pipelineOrderOf(map) !== true) return `${text}.`;
+  return `${text}, or were pipelines that \`ordered-pipelines yes\` keeps in order. Such pipelines gain from more shards only without that order: see ${ORDER_MANUAL}`;
 }
 
 function multiSlotShareOf({ shards }: ClusterMap, minutes: readonly MinuteCounts[]): number | undefined {

@@ -76,3 +76,12 @@ test("rounds that a proxy would split are no reason to stay with one shard", () 
   };
   expect([shardsFor(0), shardsFor(2_000)]).toEqual([1, 3]);
 });
+
+test("a recommendation of one shard names order as a possible cause", () => {
+  const minutes = minutesOf(twice({ ...PROXIED, crossShard: 400, multiSlot: 400 }));
+  const reports = new Map([...ORDERED.nodes.keys()].map((node) => [node, { minutes }]));
+  expect(recommendationFor(ORDERED, reports, 0)).toMatchObject({
+    shards: 1,
+    text: expect.stringContaining("or were pipelines that `ordered-pipelines yes` keeps in order"),
+  });
+});

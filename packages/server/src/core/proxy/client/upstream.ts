@@ -269,8 +269,10 @@ export class Upstream implements LinkHandler, Watched {
   /** A new client is refused if all nodes are full. One that has a state keeps trying. */
   #onRefused(reply: Frame, target: Target): void {
     const { log, env, sites } = this.#shared;
-    if (isError(reply))
-      log.log(env.monotonicMs(), "warn", "refused", "a node refuses connections", { error: lineOf(reply) });
+    if (isError(reply)) {
+      const fields = { address: addressText(target.address), error: lineOf(reply) };
+      log.log(env.monotonicMs(), "warn", "refused", "a node refuses connections", fields);
+    }
     if (!isFullNode(reply) || sites.overflow.onFull(target) || this.state !== undefined) return;
     this.#owner.output.push(reply);
     this.abandon("all nodes have too many clients");

@@ -197,7 +197,10 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
     const fields = { site: this.name, address: current?.name, previous: previous?.name };
     if (previous === undefined) this.#env.log("info", "the proxy has found a node", fields);
     else if (current === undefined) this.#env.log("error", "the proxy has no node", fields);
-    else this.#env.log("warn", "the proxy has moved to another node", { ...fields, why: this.#whyLeft(previous) });
+    else {
+      const change = current.name === previous.name ? "connected to its node again" : "moved to another node";
+      this.#env.log("warn", `the proxy has ${change}`, { ...fields, why: this.#whyLeft(previous) });
+    }
     if (current?.view?.isSingleMaster === false && current.view.isMapCurrent) {
       const message =
         "the node does not present itself as a single master, so some clients will refuse it or bypass the proxy; use the preset redis, or respPortMode: single with the default reportedRole";
