@@ -28,7 +28,7 @@ const mayImport = {
   geo: [],
   search: ["json", "geo"],
   segments: ["search"],
-  aggregation: ["geo", "search"],
+  aggregation: ["json", "geo", "search"],
   rdb: ["json", "bloom"],
   commands: ["env", "store", "btree", "json", "bloom", "geo", "rdb", "search"],
   acl: ["commands"],

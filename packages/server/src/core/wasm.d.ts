@@ -7,6 +7,7 @@ declare namespace WebAssembly {
     constructor(module: Module, imports?: Record<string, Record<string, unknown>>);
     readonly exports: Record<string, unknown>;
   }
+  function validate(bytes: ArrayBuffer | ArrayBufferView): boolean;
   /** A trap: wasm code has ended itself. */
   class RuntimeError extends Error {}
   interface Global {

@@ -75,6 +75,7 @@ const configuredServerInfo = (config: NodeConfig) => ({
   openSentinel: config.openSentinel,
   respPortMode: config.respPortMode,
   closeWhenCutOff: config.closeWhenCutOff,
+  searchDefaultDialect: config.searchDefaultDialect,
 });
 
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */

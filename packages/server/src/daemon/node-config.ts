@@ -36,6 +36,8 @@ export interface GivenSettings {
   readonly insecure?: boolean;
   /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
+  /** The dialect of a search that names none. The default is 1. */
+  readonly searchDefaultDialect?: number | undefined;
   /** The mode that the RESP port reports. The default is the cluster's setting. */
   readonly respPortMode?: RespPortMode | undefined;
   readonly reportedRole?: ReportedRole | undefined;

@@ -34,6 +34,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     respPortMode: values.respPortMode,
     walRetentionBytes: values.walRetentionMib === undefined ? undefined : values.walRetentionMib * MIB,
     closeWhenCutOff: values.closeWhenCutOff,
+    searchDefaultDialect: values.searchDefaultDialect,
     debugCommand: values.enableDebugCommand ?? "no",
     console: { mode: values.console ?? "protected", hosts: values.consoleHosts?.match(/[^\s,]+/g) ?? [] },
     stopWaitMs: (values.stopWaitSeconds ?? 0) * 1_000,

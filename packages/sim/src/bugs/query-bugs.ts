@@ -3,7 +3,7 @@
 import { type LocalIndex, ShardIndexes, ShardSearch } from "sherd/core/execution/indexing";
 import { type ResultReader, SEARCH } from "sherd/core/execution/state-machine";
 import type { Hit } from "sherd/core/search";
-import { DeadSet, DictionaryWriter, Scores, VectorKernel } from "sherd/core/segments";
+import { DeadSet, DictionaryWriter, Scores, SimdKernel } from "sherd/core/segments";
 import { Round } from "sherd/core/service/indexes";
 import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -37,7 +37,7 @@ const positionsLost = patched(DictionaryWriter, ({ addOccurrences }) => ({
 }));
 
 /** Each selected vector has its offset and two bounds. Both become the quantized distance, which lies between them. */
-const errorBoundIgnored = patched(VectorKernel, ({ select }) => ({
+const errorBoundIgnored = patched(SimdKernel, ({ select }) => ({
   select(spec, query, vectors, limit) {
     const [count, { selected }] = [select.call(this, spec, query, vectors, limit), this];
     for (let at = 1; at < 3 * count; at += 3)

@@ -66,7 +66,7 @@ function distanceNamesOf(search: SearchOptions, schema: Schema): string[] {
   return [...compileSearch({ ...search, isVerbatim: true }, schema, NO_STEMMERS).distances.keys()];
 }
 
-/** With `readsTexts`, all texts are read from the documents (see `CutText`). */
+/** With `readsTexts`, texts are also read from the documents (see `CutText`). */
 export const planAggregation = (options: AggregateOptions, schema: Schema, readsTexts: boolean): Aggregation =>
   new Planner(options, { schema, distanceNames: distanceNamesOf(options.search, schema), readsTexts }).plan();
 
@@ -178,7 +178,7 @@ class Planner {
   /** Returns the name of a field by which the search sorts as the pipeline would. */
   #sortedField({ origin }: Column): string | undefined {
     const { schema, distanceNames } = this.#searched;
-    if (origin?.kind !== "measure" || distanceNames.length > 0) return undefined;
+    if (origin?.kind !== "measure" || origin.whole !== undefined || distanceNames.length > 0) return undefined;
     // A search without RETURN would add the field to the hash's own, under its name in the index.
     const isRenamed = schema.fields.some(({ name, identifier }) => name === origin.name && identifier !== name);
     return isRenamed && this.#options.loadsAll && schema.keyType === "hash" ? undefined : origin.name;

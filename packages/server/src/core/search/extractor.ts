@@ -28,7 +28,7 @@ import { parsePaths, RootMembers } from "./paths.ts";
 import { MISSING_TERM } from "./terms.ts";
 import type { Stemmers } from "./text/stemmers.ts";
 import { WordExtractor } from "./text/word-extractor.ts";
-import { readArray, readBlob } from "./vector-elements.ts";
+import { readArray, readBlob, readText } from "./vector-elements.ts";
 
 const NO_SEPARATOR = -1;
 /** A longer tag is cut to a length that no tag of a query has, by which patterns recognize it. */
@@ -226,6 +226,7 @@ export class Extractor {
     if (first === Char.n) return undefined;
     if (field.vector !== undefined) {
       if (first === Char.openBracket) return this.#array(field, field.vector, json, from, to, sink);
+      if (first === Char.quote) return this.#vectorText(field, field.vector, stringAt(json, from), sink);
     } else if (field.type === "numeric") {
       if (first === Char.minus || (first >= Char.zero && first <= Char.nine))
         return this.#number(field, json, from, to, sink);
@@ -258,6 +259,11 @@ export class Extractor {
   #array(field: FieldPlan, spec: VectorSpec, json: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
     const elements = (this.#elements[field.number] ??= new Float64Array(spec.dimensions));
     return readArray(spec, json, from, to, elements) ?? this.#addVector(field, spec, elements, sink);
+  }
+
+  #vectorText(field: FieldPlan, spec: VectorSpec, text: Uint8Array, sink: DocumentSink): Problem {
+    const elements = (this.#elements[field.number] ??= new Float64Array(spec.dimensions));
+    return readText(spec, text, elements) ?? this.#addVector(field, spec, elements, sink);
   }
 
   #addVector(field: FieldPlan, spec: VectorSpec, elements: Float64Array, sink: DocumentSink): Problem {

@@ -11,6 +11,7 @@
  * It does not store or match documents (`segments` does), and knows nothing about shards or replies.
  */
 export { Arguments, badArguments } from "./arguments.ts";
+export { foldedText } from "./case-folding.ts";
 export { type CompiledSearch, compileSearch } from "./compile.ts";
 export { parseDefinition } from "./definition.ts";
 export { checkLimit, shown, unsupported } from "./errors.ts";
@@ -28,6 +29,7 @@ export * from "./limits.ts";
 export * from "./model.ts";
 export { numberText, parseNumber } from "./numbers.ts";
 export { parseSearchOptions, type SearchOptions } from "./options.ts";
+export { JsonMark } from "./projection.ts";
 export { scoredWordsOf } from "./scored-words.ts";
 export { isMissingTerm } from "./terms.ts";
 export { DEFAULT_STOP_WORDS } from "./text/languages.ts";

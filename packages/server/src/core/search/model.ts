@@ -102,6 +102,8 @@ export interface TermPattern {
   /** It ends with a star, so it selects a term if it selects a beginning of that. */
   readonly isOpenEnded: boolean;
   matches(bytes: Uint8Array, from: number, to: number): boolean;
+  /** Whether the term is only a piece of a word, about which `matches` says nothing. */
+  readonly isUndecided?: (bytes: Uint8Array, from: number, to: number) => boolean;
   /** If it is above 0, no selected term begins with this many bytes of the term that `matches` got last. */
   readonly rejectedBytes?: number;
 }

@@ -55,6 +55,8 @@ export interface SearchOptions {
   readonly withScores: boolean;
   /** Undefined also for TIMEOUT 0, which means no limit. */
   readonly timeoutMs: number | undefined;
+  /** No client's option sets this. The name of a returned JSON string or number then ends with its `JsonMark`. */
+  readonly marksJsonTypes?: boolean | undefined;
 }
 
 type Draft = { -readonly [key in keyof SearchOptions]: SearchOptions[key] } & {

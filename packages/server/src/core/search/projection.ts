@@ -21,6 +21,9 @@ export interface Projection {
   project(document: Document, distances: readonly (number | undefined)[]): Uint8Array[];
 }
 
+/** A returned value does not show its type, because a string loses its quotes. */
+export const JsonMark = { string: '"', number: "#" } as const;
+
 const NO_CONTENT: Projection = { projectedTargets: [], hashFields: [], project: () => [] };
 const WHOLE_DOCUMENT: ReturnedField = { source: "$", name: "$" };
 const NO_NAMES = tableOf([]);
@@ -47,7 +50,10 @@ export function projectionOf(
   const own =
     schema.keyType === "hash"
       ? hashProjection(distinct(fields), returned === undefined, names)
-      : jsonProjection(distinct(returned === undefined ? [...fields, WHOLE_DOCUMENT] : fields));
+      : jsonProjection(
+          distinct(returned === undefined ? [...fields, WHOLE_DOCUMENT] : fields),
+          options.marksJsonTypes === true,
+        );
   return named.length === 0 ? own : withDistances(own, named, distances);
 }
 
@@ -116,8 +122,15 @@ function hashProjection(
 }
 
 /** Dialects 1 and 2 return only the first match of a path. */
-function jsonProjection(fields: readonly ReturnedField[]): Projection {
-  const names = fields.map(({ name }) => latin1Bytes(name));
+function jsonProjection(fields: readonly ReturnedField[], marksTypes: boolean): Projection {
+  const namesWith = (mark: string): Uint8Array[] => fields.map(({ name }) => latin1Bytes(name + mark));
+  const names = namesWith("");
+  const stringNames = marksTypes ? namesWith(JsonMark.string) : names;
+  const numberNames = marksTypes ? namesWith(JsonMark.number) : names;
+  const nameOf = (at: number, first: number): Uint8Array => {
+    const isNumber = first === Char.minus || (first >= Char.zero && first <= Char.nine);
+    return (first === Char.quote ? stringNames : isNumber ? numberNames : names)[at] as Uint8Array;
+  };
   const paths = parsePaths(fields.map(({ source }) => source));
   const members = new RootMembers(paths);
   const rangeOf = (text: JsonText, at: number): Range | undefined => {
@@ -127,11 +140,12 @@ function jsonProjection(fields: readonly ReturnedField[]): Projection {
   const project = (text: JsonText): Uint8Array[] => {
     if (text instanceof FlatText) members.search(text.bytes);
     const content: Uint8Array[] = [];
-    for (const [at, name] of names.entries()) {
+    for (let at = 0; at < names.length; at += 1) {
       const range = rangeOf(text, at);
       if (range === undefined) continue;
-      const value = range.start === 0 ? text.read(range) : formatted(text.read(range));
-      if (value !== undefined) content.push(name, value);
+      const json = text.read(range);
+      const value = range.start === 0 ? json : formatted(json);
+      if (value !== undefined) content.push(nameOf(at, json[0] as number), value);
     }
     return content;
   };

@@ -1,8 +1,9 @@
-/** Reads vectors from blobs and from JSON arrays. */
+/** Reads vectors from blobs, and from JSON arrays and strings. */
 
+import { latin1 } from "../base/index.ts";
 import { Char, endOf } from "../json/index.ts";
 import type { VectorSpec } from "./model.ts";
-import { numberIn, POWERS_OF_TEN } from "./numbers.ts";
+import { numberIn, POWERS_OF_TEN, parseNumber } from "./numbers.ts";
 
 interface ElementType {
   readonly bytes: number;
@@ -93,7 +94,20 @@ export function readArray(
   let count = 0;
   let at = from + 1;
   for (; at < to - 1 && count < elements.length; count += 1) at = readElement(json, at, round, elements, count) + 1;
-  if (count < elements.length || at < to - 1) return `Invalid vector length: expected ${elements.length} elements`;
+  if (count < elements.length || at < to - 1) return wrongLength(elements);
+  return areFinite(elements) ? undefined : BAD_ELEMENT;
+}
+
+const wrongLength = ({ length }: Float64Array): string => `Invalid vector length: expected ${length} elements`;
+
+/** Works like `readBlob`, for a string such as `[0.5, 2]`, which valkey-search accepts. */
+export function readText(spec: VectorSpec, text: Uint8Array, elements: Float64Array): string | undefined {
+  const list = latin1(text).trim();
+  if (!list.startsWith("[") || !list.endsWith("]")) return "Invalid vector: a string must have numbers in brackets";
+  const items = list.slice(1, -1).split(",", elements.length + 1);
+  if (items.length !== elements.length) return wrongLength(elements);
+  const { round } = ELEMENT_TYPES[spec.elementType];
+  for (const [at, item] of items.entries()) elements[at] = round(parseNumber(item.trim()));
   return areFinite(elements) ? undefined : BAD_ELEMENT;
 }
 

@@ -34,5 +34,5 @@ export {
 } from "./segment.ts";
 export { tagsIn } from "./tags.ts";
 export { Scores } from "./text/scores.ts";
-export { VectorKernel } from "./vectors/kernel.ts";
+export { newVectorKernel, PlainKernel, SimdKernel, type VectorKernel } from "./vectors/kernel.ts";
 export type { Work } from "./work.ts";

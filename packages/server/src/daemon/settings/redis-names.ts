@@ -23,6 +23,7 @@ const COUNTERPARTS: Readonly<Record<string, Counterpart>> = {
   user: { settings: ["aclFile"], text: " with a file of `user` lines" },
   loglevel: { settings: ["logLevel"] },
   "enable-debug-command": { settings: ["enableDebugCommand"] },
+  "search-default-dialect": { settings: ["searchDefaultDialect"] },
   "cluster-enabled": { settings: ["respPortMode"] },
   "tls-port": { settings: ["tlsCert"], text: ", which switches all client ports to TLS" },
   "tls-cert-file": { settings: ["tlsCert"] },

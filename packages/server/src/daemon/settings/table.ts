@@ -174,6 +174,15 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: NODES_AND_SUPERVISORS,
     defaultText: "the cluster's setting, which is false without a preset",
   },
+  searchDefaultDialect: {
+    type: "integer",
+    group: "Cluster",
+    help: "the dialect of a search without the option DIALECT; give all nodes the same",
+    commands: NODES_AND_SUPERVISORS,
+    min: 1,
+    max: 2,
+    default: 1,
+  },
   data: {
     type: "path",
     group: "Cluster",

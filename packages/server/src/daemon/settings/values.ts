@@ -8,6 +8,7 @@ export interface SettingValues {
   readonly joinToken?: string;
   readonly stopWaitSeconds?: number;
   readonly closeWhenCutOff?: boolean;
+  readonly searchDefaultDialect?: number;
   readonly data?: string;
   readonly preset?: "redis";
   readonly nodes?: number;

@@ -1,6 +1,7 @@
 /** Stores an index in its root, and loads it (docs/formats/indexes.md). */
 
 import { ByteReader, ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
+import type { Schema } from "../../search/index.ts";
 import { DeadSet, readHeader, Segment, writeHeader } from "../../segments/index.ts";
 import type { IndexRoot, SegmentFile, StoredIndex } from "../../storage/store/index.ts";
 import type { Failures } from "./batch.ts";
@@ -26,6 +27,8 @@ export interface IndexState {
 
 export interface LoadedIndex extends IndexState {
   readonly schemaId: string;
+  /** False if release 0.8.0 has stored the index, which omits a JSON document whose vector is a string. */
+  readonly readsVectorTexts: boolean;
   readonly segments: readonly ListedSegment[];
   readonly rows: StoredIndex["rows"];
 }
@@ -51,6 +54,7 @@ export function loadIndex(shard: IndexedShard, { rows, segments }: StoredIndex):
     journalFrom: input.u64(),
     dirtySlots: Array.from({ length: input.u16() }, () => ({ from: input.u16(), to: input.u16() })),
     failures: { count: input.u64(), lastKey: latin1(input.block()), lastReason: latin1(input.block()) },
+    readsVectorTexts: input.remaining > 0,
     segments: segments.map((file) => ({
       file,
       segment: new Segment(readHeader(new ByteReader(rowOf(HEADER_ROW, file))), file),
@@ -58,6 +62,10 @@ export function loadIndex(shard: IndexedShard, { rows, segments }: StoredIndex):
     })),
   };
 }
+
+/** Whether the index may lack documents that this release accepts. */
+export const mayLackDocuments = ({ readsVectorTexts, failures }: LoadedIndex, { keyType, fields }: Schema): boolean =>
+  !readsVectorTexts && failures.count > 0 && keyType === "json" && fields.some(({ type }) => type === "vector");
 
 /** Writes what has changed since the last flush. */
 export class Manifest {
@@ -82,6 +90,7 @@ export class Manifest {
     for (const { from, to } of dirtySlots) for (const slot of [from, to]) out.u16(slot);
     out.u64(failures.count);
     for (const text of [failures.lastKey, failures.lastReason]) out.block(latin1Bytes(text));
+    out.u8(1);
     this.#root.put(STATE_ROW, out.view());
     this.#storeSegments(segments);
   }

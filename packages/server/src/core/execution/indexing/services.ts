@@ -1,6 +1,6 @@
 import type { Env } from "../../env/index.ts";
 import { Stemmers } from "../../search/index.ts";
-import { VectorKernel } from "../../segments/index.ts";
+import { newVectorKernel, type VectorKernel } from "../../segments/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { ExceptionHandler } from "../commands/index.ts";
 import type { DocumentSource } from "../state-machine/index.ts";
@@ -49,7 +49,7 @@ export class IndexResources implements IndexingCounts {
   }
 
   readonly vectorKernel = (): VectorKernel => {
-    this.#vectorKernel ??= new VectorKernel(this.readModule);
+    this.#vectorKernel ??= newVectorKernel(this.readModule);
     return this.#vectorKernel;
   };
 

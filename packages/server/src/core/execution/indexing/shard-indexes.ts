@@ -7,7 +7,7 @@ import { bulk, err, indexCalled, NIL, noSuchIndex, type Reply } from "../command
 import { type DocumentSource, INDEX_STATUS_CODEC, type IndexState, type IndexStatus } from "../state-machine/index.ts";
 import { ApplyPause } from "./apply-pause.ts";
 import { LocalIndex } from "./local-index.ts";
-import { type LoadedIndex, loadIndex } from "./manifest.ts";
+import { type LoadedIndex, loadIndex, mayLackDocuments } from "./manifest.ts";
 import { printableName } from "./printable-name.ts";
 import type { IndexingNode } from "./services.ts";
 import type { SearchedShard } from "./shard-search.ts";
@@ -69,7 +69,8 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
       const stored = root.takeStored();
       const loaded = stored && loadIndex(this, stored);
       const schema = this.source.definitions.find((definition) => definition.schema.id === loaded?.schemaId)?.schema;
-      if (schema === undefined || this.#indexOf(schema) !== undefined) return false;
+      if (loaded === undefined || schema === undefined || this.#indexOf(schema) !== undefined) return false;
+      if (mayLackDocuments(loaded, schema)) return false;
       this.#open(schema, root, loaded);
       return true;
     } catch (error) {

@@ -100,7 +100,7 @@ export class ShardSearch implements SearchMemory {
   constructor(shard: SearchedShard, request: SearchRequest, args: readonly Uint8Array[], clockMs: number) {
     this.#shard = shard;
     this.#request = request;
-    this.options = parseSearchOptions(args);
+    this.options = { ...parseSearchOptions(args), marksJsonTypes: request.marksJsonTypes };
     this.#argumentBytes = args.reduce((sum, { length }) => sum + length + ARGUMENT_BYTES, 0);
     this.#clockMs = clockMs;
   }

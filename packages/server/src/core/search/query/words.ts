@@ -130,7 +130,7 @@ export class WordReader {
       tail[0] === ANY_TEXT &&
       (tail.length === 1 || prefix.length === 0) &&
       tail.every((token, at) => token >= 0 || (token === ANY_TEXT && (at === 0 || at === tail.length - 1)));
-    return this.#selected(scope, isAffix ? pattern : refusingPieces(pattern));
+    return this.#selected(scope, isAffix ? pattern : undecidedOnPieces(pattern));
   }
 
   /** Each such character is a word, so the pattern has to become a phrase. */
@@ -224,13 +224,7 @@ function escaped(value: Uint8Array): Uint8Array {
 }
 
 /** The pieces of a very long word cannot show whether a general pattern selects it. */
-function refusingPieces(pattern: TermPattern): TermPattern {
-  return {
-    ...pattern,
-    matches(bytes, from, to) {
-      if (!isPiece(bytes, from, to)) return pattern.matches(bytes, from, to);
-      if (!startsWith(bytes, from, pattern.prefix)) return false;
-      throw new SearchError(`ERR a pattern cannot be compared with a word of more than ${TERM_BYTES_MAX} bytes`);
-    },
-  };
-}
+const undecidedOnPieces = (pattern: TermPattern): TermPattern => ({
+  ...pattern,
+  isUndecided: (bytes, from, to) => isPiece(bytes, from, to) && startsWith(bytes, from, pattern.prefix),
+});

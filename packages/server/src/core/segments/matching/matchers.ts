@@ -126,7 +126,7 @@ export class Matchers {
         return new Known(Uint32Array.from(yield* documentsOfKeys(state, keys)));
       }
       case "words":
-        return new Words(query, yield* this.#finderOf(query).find(segment, memory), this.#scores);
+        return new Words(query, yield* this.#finderOf(query).find(state, memory), this.#scores);
       case "within":
         return new Within(this.comparisonWith(query.target), segment, query.radius);
       default: {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import { VectorKernel } from "../index.ts";
+import { newVectorKernel, type VectorKernel } from "../index.ts";
 
-const kernel = new VectorKernel((file) => readFileSync(new URL(`../../../../wasm/${file}`, import.meta.url)));
+const kernel = newVectorKernel((file) => readFileSync(new URL(`../../../../wasm/${file}`, import.meta.url)));
 
 export const vectorKernel = (): VectorKernel => kernel;

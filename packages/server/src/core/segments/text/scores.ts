@@ -5,7 +5,7 @@ import { PartMemory, type SearchMemory } from "../matching/matcher.ts";
 import { liveCountOf, type SegmentState } from "../segment.ts";
 import { overlapped, STEP_COST, STEP_ITEMS, type Work } from "../work.ts";
 import { frequencyMaxIn, liveWordCountOf, wordCountIn } from "./lengths.ts";
-import type { WordFinder, WordPostings } from "./word-postings.ts";
+import { liveCountIn, type WordFinder, type WordPostings } from "./word-postings.ts";
 
 /** The usual parameters of BM25: how soon repetitions stop counting, and how much a document's length matters. */
 const SATURATION = 1.2;
@@ -46,7 +46,7 @@ export class Scores {
     this.#documents += liveCountOf(state);
     for (const [query, finder] of finders) {
       const own = new PartMemory(memory);
-      const found = yield* finder.find(state.segment, own);
+      const found = yield* finder.find(state, own);
       const counts = this.#counts.get(query) as Map<WordPostings["id"], number>;
       for (const [at, postings] of found.entries()) {
         const live = state.dead.size === 0 ? postings.count : yield* liveCountIn(postings, state);
@@ -76,12 +76,4 @@ export class Scores {
     return (frequency, length) =>
       (factor * frequency) / (frequency + SATURATION * (1 - LENGTH_SHARE) + perWord * wordCountIn(length));
   }
-}
-
-function* liveCountIn(postings: WordPostings, { segment, dead }: SegmentState): Work<number> {
-  let count = 0;
-  yield* postings.visit({ from: 0, to: segment.header.documents }, ({ document }) => {
-    if (!dead.has(document)) count += 1;
-  });
-  return count;
 }

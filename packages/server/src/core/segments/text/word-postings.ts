@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, latin1, smallCopy } from "../../base/index.ts";
-import type { WordsQuery } from "../../search/index.ts";
+import { SearchError, TERM_BYTES_MAX, type WordsQuery } from "../../search/index.ts";
 import {
   blocksAmong,
   Dictionary,
@@ -12,7 +12,7 @@ import {
 import type { Candidates } from "../document-sets.ts";
 import { lowerBound } from "../lists.ts";
 import type { SearchMemory } from "../matching/matcher.ts";
-import { READ_BLOCKS_MAX, Section, type Segment } from "../segment.ts";
+import { READ_BLOCKS_MAX, Section, type Segment, type SegmentState } from "../segment.ts";
 import type { Work } from "../work.ts";
 import { PostingReader } from "./postings.ts";
 
@@ -21,6 +21,8 @@ const POSTINGS_BYTES = 256;
 /** The cost of a visit, and of each byte of postings. */
 const VISIT_COST = 256;
 const BYTE_COST = 8;
+
+const UNDECIDED = `ERR a document has a word of more than ${TERM_BYTES_MAX} bytes, which this pattern cannot be compared with; search by a prefix, or shorten the word`;
 
 /** Gets a candidate's posting, and its position in the list of the candidates if they have one. */
 export type PostingVisitor = (posting: PostingReader, at: number) => void;
@@ -102,13 +104,15 @@ export class WordFinder {
   }
 
   /** The order is the same in all segments. */
-  *find(segment: Segment, memory: SearchMemory): Work<readonly WordPostings[]> {
+  *find(state: SegmentState, memory: SearchMemory): Work<readonly WordPostings[]> {
+    const { segment } = state;
     const kept = this.#kept.get(segment);
     if (kept !== undefined) return kept;
     const found: WordPostings[] = [];
-    const add = (id: number | string, record: TermRecord): void => {
+    const undecided: WordPostings[] = [];
+    const add = (id: number | string, record: TermRecord, list = found): void => {
       memory.reserve(POSTINGS_BYTES + record.end - record.termFrom);
-      found.push(new WordPostings(segment, id, record));
+      list.push(new WordPostings(segment, id, record));
     };
     const words = yield* Dictionary.open(segment, Section.words);
     if (words === undefined) return found;
@@ -119,10 +123,21 @@ export class WordFinder {
     for (const [at, pattern] of this.#query.patterns.entries()) {
       yield* scanTerms(words, pattern.prefix, (record) => {
         const { block, termFrom, termTo } = record;
-        if (pattern.matches(block, termFrom, termTo)) add(`${at} ${latin1(block.subarray(termFrom, termTo))}`, record);
+        if (pattern.isUndecided?.(block, termFrom, termTo) === true) add(at, record, undecided);
+        else if (pattern.matches(block, termFrom, termTo))
+          add(`${at} ${latin1(block.subarray(termFrom, termTo))}`, record);
         else if ((pattern.rejectedBytes ?? 0) > 0) record.skipAlike(pattern.rejectedBytes as number);
       });
     }
+    for (const postings of undecided) if ((yield* liveCountIn(postings, state)) > 0) throw new SearchError(UNDECIDED);
     return found;
   }
+}
+
+export function* liveCountIn(postings: WordPostings, { segment, dead }: SegmentState): Work<number> {
+  let count = 0;
+  yield* postings.visit({ from: 0, to: segment.header.documents }, ({ document }) => {
+    if (!dead.has(document)) count += 1;
+  });
+  return count;
 }

@@ -21,8 +21,64 @@ interface Exports {
 }
 
 /** Computes bounds of the distances of quantized vectors. Searches take turns, so it keeps nothing that they rely on. */
-export class VectorKernel {
+export interface VectorKernel {
   /** The result of the last call of `select`. */
+  readonly selected: Float64Array;
+  /** Compares vectors with a `quantizedQuery`. Returns the number of those whose lower bounds are at most the limit. */
+  select(spec: VectorSpec, query: Uint8Array, vectors: Uint8Array, limit: number): number;
+}
+
+/** A module with one function, which has a local variable of the type v128. */
+const SIMD_MODULE = Uint8Array.of(
+  0,
+  97,
+  115,
+  109,
+  1,
+  0,
+  0,
+  0,
+  1,
+  4,
+  1,
+  96,
+  0,
+  0,
+  3,
+  2,
+  1,
+  0,
+  10,
+  6,
+  1,
+  4,
+  1,
+  1,
+  123,
+  11,
+);
+
+/** Some virtual machines lack the instructions that V8 needs for WebAssembly's SIMD. */
+export const newVectorKernel = (readModule: (file: string) => Uint8Array): VectorKernel =>
+  WebAssembly.validate(SIMD_MODULE) ? new SimdKernel(readModule) : new PlainKernel();
+
+/** Its bounds exclude no vector, so a search computes every distance at full precision. */
+export class PlainKernel implements VectorKernel {
+  readonly selected: Float64Array = new Float64Array(Selected.length * VECTORS_MAX);
+
+  select(spec: VectorSpec, _query: Uint8Array, vectors: Uint8Array): number {
+    const bytes = quantizedBytesOf(spec);
+    const count = Math.floor(vectors.length / bytes);
+    for (let at = 0; at < count; at += 1) {
+      this.selected[at * Selected.length + Selected.offset] = at * bytes;
+      this.selected[at * Selected.length + Selected.lower] = Number.NEGATIVE_INFINITY;
+      this.selected[at * Selected.length + Selected.upper] = Number.POSITIVE_INFINITY;
+    }
+    return count;
+  }
+}
+
+export class SimdKernel implements VectorKernel {
   readonly selected: Float64Array;
   readonly #exports: Exports;
   readonly #memory: Uint8Array;
@@ -38,7 +94,6 @@ export class VectorKernel {
     this.selected = new Float64Array(buffer, this.#exports.output(), Selected.length * VECTORS_MAX);
   }
 
-  /** Compares vectors with a `quantizedQuery`. Returns the number of those whose lower bounds are at most the limit. */
   select(spec: VectorSpec, query: Uint8Array, vectors: Uint8Array, limit: number): number {
     if (query !== this.#query) this.#setQuery(query);
     this.#memory.set(vectors, this.#inputAt);

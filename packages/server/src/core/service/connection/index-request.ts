@@ -1,6 +1,6 @@
 import { slot } from "../../base/index.ts";
 import { type CommandSpec, NIL, type Reply, searchCommands } from "../../execution/commands/index.ts";
-import type { IndexCaller } from "../indexes/index.ts";
+import { type IndexCaller, replyFormOf, withDefaultDialect } from "../indexes/index.ts";
 import { checkReadOnly } from "../keyspace/index.ts";
 import { checkPermission, checkPrefixes } from "./checks/index.ts";
 import { InFlightRequest, SEVERAL_SHARDS } from "./requests/index.ts";
@@ -36,7 +36,7 @@ export class IndexRequest extends InFlightRequest {
     const { indexes } = this.#shared;
     const name = args[0] as Uint8Array;
     const done = (reply: Reply): void => this.complete(reply);
-    if (spec === searchCommands.search) indexes.search(args, this.#caller(), done);
+    if (spec === searchCommands.search) indexes.search(this.#searchArgs, this.#caller(), done);
     else if (spec === searchCommands.aggregate) this.#startAggregate(done);
     else if (spec === searchCommands.info) indexes.info(name, this.#caller(), done);
     else if (spec === searchCommands.tagValues) indexes.tagValues(args, this.#caller(), done);
@@ -45,15 +45,19 @@ export class IndexRequest extends InFlightRequest {
     else indexes.checkName(name, (error) => (error === undefined ? this.#create() : done(error)));
   }
 
+  get #searchArgs(): readonly Uint8Array[] {
+    return withDefaultDialect(this.args, this.#shared.settings.searchDialect);
+  }
+
   #startAggregate(done: (reply: Reply) => void): void {
     this.#aggregate?.discard();
-    this.#aggregate = this.#shared.indexes.aggregate(this.args, this.#caller(), done);
+    this.#aggregate = this.#shared.indexes.aggregate(this.#searchArgs, this.#caller(), done);
   }
 
   #caller(): IndexCaller {
     const client = this.#client;
     return {
-      resp: client.resp,
+      resp: replyFormOf(client),
       isUnwanted: () => this.unwanted,
       mayBeUnwanted: () => client.isHalfClosed,
       isRestricted: () => client.user?.keys !== undefined,

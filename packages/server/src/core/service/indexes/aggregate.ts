@@ -107,6 +107,7 @@ export class Aggregate {
     const plan = {
       ...page,
       needsAll,
+      marksJsonTypes: true,
       // The plan suits only this index, to which an alias may no longer lead.
       args: [latin1Bytes(index.name), ...args.slice(1)],
       hasContent: source.hasContent,

@@ -2,6 +2,7 @@ import type { ErrorReply } from "../../execution/commands/index.ts";
 
 /** The client for which an FT command runs. */
 export interface IndexCaller {
+  /** The result of `replyFormOf`. */
   readonly resp: 2 | 3;
   /** Nobody waits for the reply any more. The command then ends soon, with any reply. */
   readonly isUnwanted: () => boolean;

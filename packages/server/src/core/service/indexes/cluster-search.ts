@@ -50,6 +50,7 @@ export interface SearchPlan extends Page {
   readonly measures?: readonly string[];
   readonly tagsOf?: string;
   readonly needsAll?: boolean;
+  readonly marksJsonTypes?: boolean;
   readonly timeoutMs: number;
   readonly buildWaitMs: number;
   /** When the timeout began, if that was before the search. */
@@ -162,8 +163,8 @@ export class ClusterSearch {
 
   #poll(round: Round, shard: GroupId, slot: number): void {
     const { from, to } = round.pending.get(shard) as Window;
-    const { measures = [], tagsOf, needsAll } = this.#plan;
-    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, needsAll };
+    const { measures = [], tagsOf, needsAll, marksJsonTypes } = this.#plan;
+    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, needsAll, marksJsonTypes };
     const args = [SEARCH_REQUEST_CODEC.encode(request), ...this.#plan.args];
     const complete = (reply: Reply): void => {
       if (!this.#awaits(round)) return;

@@ -16,6 +16,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { oneSlotPerShard, sendToShards, slotsInScope } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
 import { isNoSuchIndex, SEARCH_MS_MAX, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
+import { withoutMaps } from "./conventions.ts";
 import { CURSORS_MAX, type CursorCounts } from "./cursors.ts";
 import { definitionFields, double, type InfoField, stopWordFields, text } from "./info-definition.ts";
 
@@ -66,7 +67,7 @@ const sumOf = (statuses: readonly IndexStatus[], valueOf: (status: IndexStatus) 
 function infoReply(index: StoredIndex, { statuses, documents, indexedShare, cursors }: Report, resp: 2 | 3): Reply {
   const failures = integer(sumOf(statuses, (status) => status.failures));
   const failed = statuses.find(({ lastFailure }) => lastFailure !== "");
-  return mapOf([
+  const reply = mapOf([
     ...definitionFields(index, resp),
     ["num_docs", integer(documents)],
     ...UNUSED_COUNTS,
@@ -91,6 +92,7 @@ function infoReply(index: StoredIndex, { statuses, documents, indexedShare, curs
     // Redis does not show aliases. A copy between two clusters needs them.
     ...(index.aliases.length === 0 ? [] : [["aliases", array(index.aliases.map(text))] as const]),
   ]);
+  return resp === 3 ? reply : withoutMaps(reply);
 }
 
 /** Asks the leaders. A shard whose slots have moved away meanwhile need not answer. */

@@ -32,7 +32,7 @@ const UNENCODED_BYTES_MAX: number = 1024 * 1024;
 
 /**
  * The items of an array. As objects, a million results would block the event loop each time that the connection
- * measures them. The encoded form suits only the client's protocol, so the reply must go nowhere else.
+ * measures them. The encoded form suits only this client, so the reply must go nowhere else.
  */
 export class Items {
   readonly #resp: 2 | 3;

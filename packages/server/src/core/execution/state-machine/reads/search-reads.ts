@@ -36,13 +36,15 @@ export interface SearchRequest {
   readonly tagsOf?: string | undefined;
   /** The sender refuses a result that LIMIT has cut, so the shard need not send the hits of one. */
   readonly needsAll?: boolean | undefined;
+  /** As in `SearchOptions`. Release 0.8.0 neither sends nor reads this. */
+  readonly marksJsonTypes?: boolean | undefined;
 }
 
 const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
 const readText = (input: ByteReader): string => latin1(input.block());
 
 export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
-  (out, { id, contentFrom, contentTo, measures = [], tagsOf, needsAll = false }) => {
+  (out, { id, contentFrom, contentTo, measures = [], tagsOf, needsAll = false, marksJsonTypes = false }) => {
     writeText(out, id);
     out.u32(contentFrom);
     out.u32(contentTo);
@@ -50,6 +52,7 @@ export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
     writeFlag(out, tagsOf !== undefined);
     if (tagsOf !== undefined) writeText(out, tagsOf);
     writeFlag(out, needsAll);
+    writeFlag(out, marksJsonTypes);
   },
   (input) => ({
     id: readText(input),
@@ -58,6 +61,7 @@ export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
     measures: readList(input, readText),
     tagsOf: readFlag(input) ? readText(input) : undefined,
     needsAll: readFlag(input),
+    marksJsonTypes: input.remaining > 0 && readFlag(input),
   }),
 );
 

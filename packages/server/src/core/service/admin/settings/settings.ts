@@ -25,6 +25,8 @@ const NUMBER_HELP = {
   largeRequestLogLength: "The entries that the log of large requests keeps.",
   largeReplyLogLength: "The entries that the log of large replies keeps.",
   latencyThresholdMs: "The latency monitor records events of at least this many milliseconds. 0 disables it.",
+  searchDialect:
+    "The dialect of a search without the option `DIALECT`. At a start, it is that of `searchDefaultDialect`.",
 };
 type NumberField = keyof typeof NUMBER_HELP;
 
@@ -60,6 +62,7 @@ export class Settings {
   largeRequestLogLength = 128;
   largeReplyLogLength = 128;
   latencyThresholdMs = 0;
+  searchDialect = 1;
   percentiles: readonly number[] = [50, 99, 99.9];
   rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
@@ -141,6 +144,7 @@ export class Settings {
       number("commandlog-reply-larger-than", threshold, "largeReplyBytes"),
       number("commandlog-large-reply-max-len", length, "largeReplyLogLength"),
       number("latency-monitor-threshold", [0, Number.MAX_SAFE_INTEGER], "latencyThresholdMs"),
+      number("search-default-dialect", [1, 2], "searchDialect"),
       {
         names: ["rdb-target"],
         values: RDB_TARGETS.join(", "),

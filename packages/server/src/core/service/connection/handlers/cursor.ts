@@ -1,4 +1,5 @@
 import { type NodeHandlers, searchCommands } from "../../../execution/commands/index.ts";
+import { replyFormOf } from "../../indexes/index.ts";
 import { checkPrefixes } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 
@@ -7,7 +8,7 @@ export const cursorHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   [searchCommands.cursor.name]: (args, client) =>
     shared.indexes.refusal(client.database) ??
     shared.indexes.cursorCommands.run(args, {
-      resp: client.resp,
+      resp: replyFormOf(client),
       isRestricted: () => client.user?.keys !== undefined,
       checkPrefixes: (prefixes, writes) => checkPrefixes(client, shared, prefixes, writes),
     }),

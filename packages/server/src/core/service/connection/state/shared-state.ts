@@ -115,6 +115,7 @@ export class SharedState {
     node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
+    this.settings.searchDialect = serverInfo.searchDefaultDialect ?? 1;
     const clockMs = (): number => serverInfo.uptimeMs();
     this.pubsub = new PubSub(node, this.budget.outputBytes, () => this.serverInfo.respPortMode === "single", clockMs);
     this.monitors = new Monitors(this.pubsub);
