@@ -91,28 +91,22 @@ test("a search waits for a build, and then gets TRYAGAIN", () => {
   expect([waiting.wait(), run.indexesOn().isReady]).toEqual([[[6]], true]);
 });
 
-test.each([
-  [20, 3, /^\[20 d:0 /],
-  [2, 40, /^\[20 d:0 /],
-  [20, 40, /^-TRYAGAIN The matching keys changed/],
-])("a search on %i hot keys whose time slices wait %i ms pauses applying for a bounded time", (hot, delayMs, reply) => {
-  const pauseMs = 300;
+test.each([3, 40])("a search on hot keys whose time slices wait %i ms neither fails nor pauses applying", (delayMs) => {
   const sizes = { admission: { ...ADMISSION_LIMITS, sliceBytes: 1_024 } };
-  const run = new SearchScenario({ limits: { pauseMs, tailKeys: 1_000, tailMs: 60_000 }, sizes });
+  const run = new SearchScenario({ limits: { tailKeys: 1_000, tailMs: 60_000 }, sizes });
   run.fill(20);
   run.ask(CREATE, "FT.SEARCH i *");
   run.delaySearches((slice) => run.world.after(delayMs, slice));
-  const search = run.post(["FT.SEARCH i * SORTBY n DESC LIMIT 0 20"]);
+  const search = run.post(["HSET d:0 n 99", "FT.SEARCH i * SORTBY n DESC LIMIT 0 20"]);
   let longestMs = 0;
-  for (let write = 0; search.replies.length === 0; write += 1) {
+  for (let write = 0; search.replies.length < 2; write += 1) {
     const sinceMs = run.world.nowMs;
-    run.ask("HSET d:0 n 99", ...Array.from({ length: hot }, (_, at) => `HSET d:${at} other ${write}`));
+    run.ask(...Array.from({ length: 20 }, (_, at) => `HSET d:${at} other ${write}`));
     longestMs = Math.max(longestMs, run.world.nowMs - sinceMs);
   }
-  expect(showReply(search.replies[0]!)).toMatch(reply);
-  expect(run.countOf("index: search pauses applying")).toBeGreaterThan(0);
-  // The end of a pause is noticed at the next tick.
-  expect(longestMs).toBeLessThan(pauseMs + 100);
+  expect(showReply(search.replies[1]!)).toMatch(/^\[20 d:0 /);
+  expect(run.indexesOn().node.indexing.restarts).toBe(0);
+  expect(longestMs).toBeLessThan(100);
 });
 
 test("a search gets its view although new marks arrive during every round", () => {

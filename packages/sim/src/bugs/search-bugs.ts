@@ -1,9 +1,8 @@
 import { latin1, SLOT_COUNT } from "sherd/core/base";
 import { ADMISSION_LIMITS } from "sherd/core/execution/admission";
-import { DirtySlots, LocalIndex, Marks, PageContents, Task } from "sherd/core/execution/indexing";
+import { DirtySlots, LocalIndex, Marks, OldRows, Task } from "sherd/core/execution/indexing";
 import { DocumentSource, SEARCH, ShardStateMachine } from "sherd/core/execution/state-machine";
 import { ReadServer } from "sherd/core/replication/replica";
-import type { Hit } from "sherd/core/search";
 import { DeadSet, SegmentBuilder } from "sherd/core/segments";
 import type { SegmentFile } from "sherd/core/storage/store";
 import type { Sabotage } from "../node/index.ts";
@@ -95,19 +94,19 @@ function versionsUnchecked(): Sabotage {
   }));
 }
 
-/** The hits of the earlier attempt get the versions that their keys have now. */
-function changedContentsReused(): Sabotage {
-  const hitsOf = new WeakMap<PageContents, readonly Hit[]>();
-  return patched(PageContents, ({ takeFrom }) => ({
-    takeFrom(earlier) {
-      hitsOf.set(this, this.unread);
-      const versions = new Map(this.unread.map(({ key, version }) => [latin1(key), version]));
-      for (const hit of (earlier && hitsOf.get(earlier)) ?? [])
-        Object.assign(hit, { version: versions.get(latin1(hit.key)) ?? hit.version });
-      return takeFrom.call(this, earlier);
-    },
-  }));
-}
+const oldRowsNotKept = patched(OldRows, () => ({ keepRow() {} }));
+
+const oldPagesNotKept = patched(OldRows, () => ({ keepPage() {} }));
+
+/** Two patches in one sabotage. */
+const both = (one: Sabotage, other: Sabotage): Sabotage => ({
+  patch() {
+    const restores = [one.patch?.(), other.patch?.()];
+    return () => {
+      for (const restore of restores) restore?.();
+    };
+  },
+});
 
 /** Each time slice of an index waits, so that writes are applied before it. */
 const delayedSlices: Sabotage = {
@@ -126,8 +125,8 @@ const delayedSlices: Sabotage = {
 const slowReads: Sabotage = {
   ...delayedSlices,
   ...patched(DocumentSource, ({ read }) => ({
-    read(slot, key, row, hashFields, expiry, use) {
-      const outcome = (read<ReturnType<typeof use>>).call(this, slot, key, row, hashFields, expiry, use);
+    read(slot, key, row, hashFields, expiry, use, oldPages) {
+      const outcome = (read<ReturnType<typeof use>>).call(this, slot, key, row, hashFields, expiry, use, oldPages);
       this.workBytes += ADMISSION_LIMITS.sliceBytes;
       return outcome;
     },
@@ -231,14 +230,14 @@ const bugs: readonly Omit<Bug, "profile">[] = [
   {
     name: "result-rows-unchecked",
     what: "a search returns the fields of a row that is newer than its view",
-    make: versionsUnchecked,
+    make: () => both(versionsUnchecked(), oldRowsNotKept),
     timing: () => slowReads,
     breaks: WRONG_RESULT,
   },
   {
-    name: "changed-content-reused",
-    what: "a search that starts again reuses the fields of a row that has changed since it has read them",
-    make: changedContentsReused,
+    name: "old-pages-not-kept",
+    what: "a search reads the old head row of a changed document, but its current pages",
+    make: () => oldPagesNotKept,
     timing: () => slowReads,
     breaks: WRONG_RESULT,
   },

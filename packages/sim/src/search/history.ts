@@ -104,7 +104,8 @@ export class SearchHistory {
     const expected: (string | undefined)[] = [];
     for (const { value, since } of possible) {
       if (value === "unknown" || wipes.some((wipe) => overlaps(wipe, since, ended))) return false;
-      expected.push(value && matches(search, page.definition, key, value) ? contentOf(search, value) : undefined);
+      for (const definition of [page.definition, { ...page.definition, isOld: false }])
+        expected.push(value && matches(search, definition, key, value) ? contentOf(search, value) : undefined);
     }
     if (expected.includes(shown)) return true;
     const show = (content: string | undefined): string => (content === undefined ? "no match" : `[${content}]`);

@@ -22,6 +22,8 @@ export interface Definition {
   readonly prefixes: readonly string[];
   /** FT.ALTER has added the field `m`. */
   readonly isAltered: boolean;
+  /** The index from before FT.ALTER has answered, which has the documents whose only invalid field is `m`. */
+  readonly isOld?: boolean;
 }
 
 /** The fields that only some runs have. */
@@ -105,8 +107,8 @@ export const covers = ({ type, prefixes }: Definition, key: string, value: Value
   value.type === type && prefixes.some((prefix) => key.startsWith(prefix));
 
 /** A document with an invalid value is left out. */
-export function isValid({ isAltered }: Definition, value: Value): boolean {
+export function isValid({ isAltered, isOld = false }: Definition, value: Value): boolean {
   const { t, n, m, e, g = [] } = fieldsOf(value);
-  const numbers = [...n, ...g, ...(isAltered ? m : [])];
+  const numbers = [...n, ...g, ...(isAltered && !isOld ? m : [])];
   return !t.includes("") && numbers.every(Number.isFinite) && (e === undefined || e.length === DIMENSIONS);
 }

@@ -69,6 +69,8 @@ export function leakOf(world: World, host: SimHost): string | undefined {
       "a root": indexes !== undefined && store.indexes.rootsOf(keyspace).length > 0,
       "a pause": indexes?.holdsApplying === true,
       "memory for searches": resources.searchBytes !== 0,
+      "a long search's turn": resources.longSearches.size + resources.longSearches.waitingViews > 0,
+      "a share of the tails' budget": resources.tailBudget.isFull,
       "a tail": resources.tails.size > 0,
       "a merge's permit": freePermitsOf(resources.merges) < freePermitsOf(unused.merges),
       "a search's permit": freePermitsOf(resources.searches) < freePermitsOf(unused.searches),

@@ -17,7 +17,10 @@ const drawIndexLimits = (random: Random): IndexLimits => ({
   marksBytesMax: random.pick([600, INDEX_LIMITS.marksBytesMax, INDEX_LIMITS.marksBytesMax]),
   scanKeys: random.pick([3, 16, 256]),
   unusedMs: random.pick([100, 2_000]),
-  pauseMs: random.pick([100, 500]),
+  oldRowBytesMax: random.pick([2_000, INDEX_LIMITS.oldRowBytesMax, INDEX_LIMITS.oldRowBytesMax]),
+  ...(random.chance(0.3) && { tailBytes: 256, allTailsBytes: 256 }),
+  longSearchesMax: random.pick([1, INDEX_LIMITS.longSearchesMax]),
+  waitingViewsMax: random.pick([0, INDEX_LIMITS.waitingViewsMax]),
   expiredHashesMax: random.pick([1, INDEX_LIMITS.expiredHashesMax]),
 });
 

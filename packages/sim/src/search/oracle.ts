@@ -30,7 +30,17 @@ interface Running {
   readonly asked: Asked;
   readonly firstPosition: number;
   readonly clocksMs: number[];
+  /** The replica has been building an index at some time during the search, so that it may use the one before FT.ALTER. */
+  hasMetBuild: boolean;
 }
+
+interface Checked {
+  readonly asked: Asked;
+  readonly result: ShardResult;
+  readonly where: string;
+}
+
+type Moments = Running & { readonly positions: readonly Position[] };
 
 const positionOf = (source: DocumentSource, { applied, keyspace }: StateMachine): Position => ({
   nextVersion: source.nextVersion,
@@ -43,12 +53,19 @@ const positionOf = (source: DocumentSource, { applied, keyspace }: StateMachine)
 });
 
 /** Returns undefined if the index does not exist. `clockMs` is the latest time that the search may have used. */
-function stateAt(position: Position, name: string, rows: ShardRows, clockMs: number): ShardState | undefined {
+function stateAt(
+  position: Position,
+  name: string,
+  rows: ShardRows,
+  clockMs: number,
+  isOld: boolean,
+): ShardState | undefined {
   const { nextVersion, database, definitions, owned, hasForeignSlots, logTimeMs } = position;
   const schema = definitions.find((one) => one.name === name || one.aliases.includes(name))?.schema;
   if (schema === undefined) return undefined;
   const { keyType: type, prefixes, fields } = schema;
-  const definition = { type, prefixes, isAltered: fields.some((field) => field.name === "m") };
+  const definition = { type, prefixes, isAltered: fields.some((field) => field.name === "m"), isOld };
+  if (isOld && !definition.isAltered) return undefined;
   const owns = (slot: number): boolean => owned.some(({ from, to }) => from <= slot && slot <= to);
   const stored = rows.keysAt(nextVersion, database, owns);
   const counted = hasForeignSlots ? undefined : countedAmong(stored, definition, Math.max(logTimeMs, clockMs));
@@ -97,23 +114,26 @@ export class Oracle {
   observe(): () => void {
     const { prototype } = ShardIndexes;
     const original = Object.getOwnPropertyDescriptors(prototype);
-    const listeners = new WeakMap<ShardIndexes, () => void>();
+    const listeners = new WeakMap<ShardIndexes, (sync: () => void) => void>();
     const attach = this.#attach.bind(this);
     prototype.sync = function () {
       if (!listeners.has(this)) listeners.set(this, attach(this));
-      listeners.get(this)?.();
-      (original.sync.value as ShardIndexes["sync"]).call(this);
+      listeners.get(this)?.(() => (original.sync.value as ShardIndexes["sync"]).call(this));
     };
     return () => Object.defineProperties(prototype, original);
   }
 
-  #attach(indexes: ShardIndexes): () => void {
+  #attach(indexes: ShardIndexes): (sync: () => void) => void {
     const { keyspace, source, searches } = indexes;
     const rows = this.#shards.get(keyspace.group) ?? new ShardRows(this.#isChecked);
     this.#shards.set(keyspace.group, rows);
     const settle = rows.observe(keyspace, () => source.nextVersion);
     const [positions, running] = [[] as Position[], new Map<string, Running>()];
     let machine: StateMachine | undefined;
+    const noteBuilds = (): void => {
+      if (running.size === 0 || !indexes.defined.some(({ index }) => index?.isBuilding)) return;
+      for (const one of running.values()) one.hasMetBuild = true;
+    };
     const poll = searches.poll.bind(searches);
     searches.poll = (args, clockMs, done) => {
       const host = this.#hosts.find(({ node }) => node?.replicaOf(keyspace.group)?.indexes === indexes);
@@ -121,8 +141,14 @@ export class Oracle {
       const asked = running.get(request.id)?.asked ?? this.#askedBy(request, args.slice(1).map(latin1));
       machine ??= host?.node?.replicaOf(keyspace.group)?.stateMachine;
       if (asked === undefined || machine === undefined) return poll(args, clockMs, done);
-      const own = running.get(request.id) ?? { asked, firstPosition: positions.length, clocksMs: [] };
+      const own = running.get(request.id) ?? {
+        asked,
+        firstPosition: positions.length,
+        clocksMs: [],
+        hasMetBuild: false,
+      };
       running.set(request.id, own);
+      noteBuilds();
       own.clocksMs.push(clockMs);
       positions.push(positionOf(source, machine));
       poll(args, clockMs, (outcome) => {
@@ -131,17 +157,19 @@ export class Oracle {
         const isFinal = outcome.awaitsLogTime !== true && outcome.isBlockedByLock !== true;
         if (result !== undefined && "slots" in result && result.slots.length > 0 && isFinal) {
           const where = `${host?.name}, shard ${keyspace.group}`;
-          const moments = { positions: positions.slice(own.firstPosition), clocksMs: own.clocksMs };
+          const moments = { ...own, positions: positions.slice(own.firstPosition) };
           this.#checkResult({ asked, result: new ShardResult(asked.search, request, result), where }, rows, moments);
           this.#world.coverage.count(`search: a shard's result checked${result.total > 0 ? "" : ", empty"}`);
         }
         done(outcome);
       });
     };
-    return () => {
+    return (sync) => {
       settle();
       if (indexes.node.indexing.discards > 0) this.#checkDiscard(indexes);
       if (running.size > 0 && machine !== undefined) positions.push(positionOf(source, machine));
+      sync();
+      noteBuilds();
     };
   }
 
@@ -152,12 +180,26 @@ export class Oracle {
       throw new Violation("only an index on a corrupt disk is discarded", host.name);
   }
 
-  /** A result must hold both at the log time and at the replica's time, because an expired key must never return. */
-  #checkResult(
-    { asked, result, where }: { asked: Asked; result: ShardResult; where: string },
+  #checkResult(checked: Checked, rows: ShardRows, moments: Moments): void {
+    const differences = (moments.hasMetBuild ? [false, true] : [false]).map((isOld) =>
+      this.#differencesOf(checked, rows, moments, isOld),
+    );
+    if (differences.includes(undefined)) return;
+    const [closest] = differences.flatMap((some) => some ?? []).sort((one, other) => one.length - other.length);
+    const detail = `${checked.where}: ${showCommand(checked.asked)} fits none of ${moments.positions.length} moments. At best, ${closest}`;
+    throw new Violation("a shard's result is that of a naive search", detail);
+  }
+
+  /**
+   * Returns undefined if the result fits a moment. It must hold both at the log time and at the replica's time, because
+   * an expired key must never return.
+   */
+  #differencesOf(
+    { asked, result }: Checked,
     rows: ShardRows,
-    { positions, clocksMs }: { positions: readonly Position[]; clocksMs: readonly number[] },
-  ): void {
+    { positions, clocksMs }: Moments,
+    isOld: boolean,
+  ): string[] | undefined {
     const { index, summary, condition } = asked.search;
     const differences: string[] = [];
     let fitting: Position | undefined;
@@ -165,7 +207,7 @@ export class Oracle {
     const isKnown = ({ definitions, logTimeMs }: Position): boolean =>
       definitions === fitting?.definitions && (summary === undefined || logTimeMs === fitting.logTimeMs);
     for (const position of positions) {
-      const state = isKnown(position) ? undefined : stateAt(position, index, rows, Math.max(...clocksMs));
+      const state = isKnown(position) ? undefined : stateAt(position, index, rows, Math.max(...clocksMs), isOld);
       if (state === undefined) continue;
       const partAt = (timeMs: number): Part | undefined => {
         const part = result.partOf(state, position.isExpirySuspended ? 0 : Math.max(position.logTimeMs, timeMs));
@@ -180,9 +222,6 @@ export class Oracle {
       fitting = position;
       if (!asked.parts.some((other) => isDeepStrictEqual(part, other))) asked.parts.push(part);
     }
-    if (fitting !== undefined) return;
-    const [closest] = differences.sort((one, other) => one.length - other.length);
-    const detail = `${where}: ${showCommand(asked)} fits none of ${positions.length} moments. At best, ${closest}`;
-    throw new Violation("a shard's result is that of a naive search", detail);
+    return fitting === undefined ? differences : undefined;
   }
 }

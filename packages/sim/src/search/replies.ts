@@ -28,7 +28,7 @@ export interface Page {
   readonly rows: ReadonlyMap<string, string>;
   /** Every match is among the rows. */
   readonly isWhole: boolean;
-  /** The index that has been searched. */
+  /** The index that has been searched. It is old if that of any shard was. */
   readonly definition: Definition;
 }
 
@@ -88,11 +88,14 @@ export function pageOf(asked: Asked, reply: readonly Seen[]): Page {
     detail = differenceOf(actual, expected);
     if (detail !== undefined) continue;
     const isWhole = rows.length === all.length && all.length !== nearest;
-    const { definition } = cover[0] as Part;
+    const definition = { ...(cover[0] as Part).definition, isOld: cover.some((part) => part.definition.isOld) };
     return { rows: new Map(rows.map(({ key, content }) => [key, content])), isWhole, definition };
   }
   throw new Violation("a search merges the results of all slots", `${showCommand(asked)}: ${detail}`);
 }
+
+/** Each shard changes to the index with an added field when it has built that. */
+const schemaOf = (definition: Definition): string => JSON.stringify({ ...definition, isOld: undefined });
 
 /** Yields the ways to extend `chosen` to the results of one round and one definition that have each slot once. */
 function* coversOf(parts: readonly Part[], chosen: readonly Part[]): Generator<readonly Part[]> {
@@ -100,7 +103,7 @@ function* coversOf(parts: readonly Part[], chosen: readonly Part[]): Generator<r
   if (ranges.reduce((sum, { from, to }) => sum + to - from + 1, 0) === SLOT_COUNT) yield chosen;
   for (const [at, part] of parts.entries()) {
     const fits = chosen.every(
-      ({ round, definition }) => round === part.round && JSON.stringify(definition) === JSON.stringify(part.definition),
+      ({ round, definition }) => round === part.round && schemaOf(definition) === schemaOf(part.definition),
     );
     const overlaps = part.owned.some((own) => ranges.some(({ from, to }) => from <= own.to && own.from <= to));
     if (fits && !overlaps) yield* coversOf(parts.slice(at + 1), [...chosen, part]);

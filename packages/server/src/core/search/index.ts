@@ -10,6 +10,7 @@
  *
  * It does not store or match documents (`segments` does), and knows nothing about shards or replies.
  */
+export { extendsSchema, formerSchemaAmong, measuresFieldFrom, usesFieldsFrom } from "./added-fields.ts";
 export { Arguments, badArguments } from "./arguments.ts";
 export { foldedText } from "./case-folding.ts";
 export { type CompiledSearch, compileSearch } from "./compile.ts";

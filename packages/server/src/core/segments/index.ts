@@ -35,4 +35,4 @@ export {
 export { tagsIn } from "./tags.ts";
 export { Scores } from "./text/scores.ts";
 export { newVectorKernel, PlainKernel, SimdKernel, type VectorKernel } from "./vectors/kernel.ts";
-export type { Work } from "./work.ts";
+export type { Wait, Work } from "./work.ts";

@@ -59,12 +59,12 @@ export const INDEXES: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_search_restarts_total",
-    "Times that a shard has begun a search again, usually because its results had changed.",
+    "Times that a shard has begun a search again, because its index was replaced, or the old version of a result was lost.",
     ({ node }) => node.indexing.restarts,
   ),
   counter(
     "sherd_search_pause_seconds_total",
-    "Time for which searches whose results kept changing have paused the writes of a shard.",
+    "Time for which searches have paused the writes of a shard until its index was current.",
     ({ node }) => node.indexing.pausedMs / 1_000,
   ),
   gauge("sherd_search_memory_bytes", "Memory of the running searches.", ({ node }) => node.indexing.searchBytes),

@@ -3,12 +3,14 @@ import { type Document, Extractor, type Schema, type Stemmers } from "../../sear
 import { type DocumentRow, SegmentBuilder, type SegmentOptions, type Work } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { type DocumentSource, fieldExpiryOf, hasPages, isOfType, ttlOf } from "../state-machine/index.ts";
-import { MISSED, STEP_BYTES } from "./read-documents.ts";
+import { BLOCKED, MISSED, STEP_BYTES } from "./read-documents.ts";
 
 /** The cost of a key besides its value. */
 const KEY_COST = 2_048;
 /** This time has passed even while expiry is suspended. */
 const ALWAYS_EXPIRED_MS = -1;
+/** The words of a text take about this many times its cost in memory, until the builder has counted them. */
+const UNFINISHED_FACTOR = 2;
 
 /** The documents that an index has omitted. */
 export interface Failures {
@@ -20,6 +22,9 @@ export interface Failures {
 export interface BatchOwner {
   /** See `IndexLimits`. */
   readonly directTextBytes: number;
+  /** Whether a value with pages may be read now, and that one has been. Only such a value can be large. */
+  mayReadPages(): boolean;
+  onPagesRead(): void;
   onFailure(key: Uint8Array, reason: string): void;
   /** The key's value could not be read yet, because its slot is on its way to or from another shard. */
   onDeferred(slot: Slot): void;
@@ -33,7 +38,7 @@ export class Batch {
   readonly #extractor: Extractor;
   readonly #options: SegmentOptions;
   readonly #owner: BatchOwner;
-  #unfinished: { readonly key: Uint8Array; readonly document: DocumentRow } | undefined;
+  #unfinished: { readonly key: Uint8Array; readonly document: DocumentRow; readonly bytes: number } | undefined;
 
   constructor(source: DocumentSource, schema: Schema, options: SegmentOptions, stemmers: Stemmers, owner: BatchOwner) {
     this.#source = source;
@@ -42,6 +47,11 @@ export class Batch {
     this.#options = options;
     this.#owner = owner;
     this.builder = new SegmentBuilder(options);
+  }
+
+  /** The memory, with an estimate for an unfinished document. */
+  get bytes(): number {
+    return this.builder.bytes + (this.#unfinished?.bytes ?? 0);
   }
 
   take(): SegmentBuilder {
@@ -57,9 +67,18 @@ export class Batch {
    */
   add(slot: Slot, key: Uint8Array, hash: number, mayBeIndexed: boolean, scanned?: Row): number {
     assert(!this.isUnfinished, "a document is finished before the next begins");
-    const source = this.#source;
-    const row = scanned ?? source.rowOfType(slot, key, this.#schema.keyType, false);
+    const row = scanned ?? this.#source.rowOfType(slot, key, this.#schema.keyType, false);
     if (row === undefined) return MISSED;
+    if (row === null || !isOfType(row, this.#schema.keyType) || !hasPages(row))
+      return this.#add(slot, key, hash, mayBeIndexed, row);
+    if (!this.#owner.mayReadPages()) return BLOCKED;
+    const cost = this.#add(slot, key, hash, mayBeIndexed, row);
+    this.#owner.onPagesRead();
+    return cost;
+  }
+
+  #add(slot: Slot, key: Uint8Array, hash: number, mayBeIndexed: boolean, row: Row | null): number {
+    const source = this.#source;
     this.builder.beginKey(key, hash, mayBeIndexed);
     if (row === null || !isOfType(row, this.#schema.keyType)) return KEY_COST;
     // A move copies a head row before or after its pages, and its cleanup deletes them in any order.
@@ -75,7 +94,7 @@ export class Batch {
     const cost = KEY_COST + 4 * (row.payload.length + source.workBytes);
     if (failure === undefined && this.#extractor.isUnfinished) {
       coverageProbe("index: a long text is indexed in steps");
-      this.#unfinished = { key: smallCopy(key), document };
+      this.#unfinished = { key: smallCopy(key), document, bytes: UNFINISHED_FACTOR * cost };
       return Math.max(cost, STEP_BYTES);
     }
     this.#end(key, document, failure);

@@ -1,4 +1,12 @@
-import { type CompiledSearch, type Measure, type SearchOptions, scoredWordsOf } from "../../search/index.ts";
+import {
+  type CompiledSearch,
+  type Measure,
+  measuresFieldFrom,
+  type Schema,
+  type SearchOptions,
+  scoredWordsOf,
+  usesFieldsFrom,
+} from "../../search/index.ts";
 import type { SegmentSearch } from "../../segments/index.ts";
 import type { SearchRequest } from "../state-machine/index.ts";
 
@@ -29,4 +37,17 @@ export function planHits(compiled: CompiledSearch, options: SearchOptions, { mea
       : { measure: { kind: "distance", target: nearest.target } as const, isDescending: false };
   const hitsMax = count === 0 ? 0 : Math.min(nearest?.count ?? Infinity, needsSorting ? Infinity : offset + count);
   return { order, hitsMax, needsSorting, sentValues: sent.length, values: [...sent, ...distances] };
+}
+
+/** Whether the search needs what an index has of the fields from the number `first` on. */
+export function needsFieldsFrom(
+  first: number,
+  schema: Schema,
+  { query }: CompiledSearch,
+  { order, values }: HitPlan,
+  { tagsOf }: SearchRequest,
+): boolean {
+  if (schema.fields.slice(first).some(({ name }) => name === tagsOf)) return true;
+  const measures = order.measure === undefined ? values : [order.measure, ...values];
+  return measures.some((measure) => measuresFieldFrom(measure, first)) || usesFieldsFrom(query, schema, first);
 }

@@ -36,10 +36,13 @@ export interface IndexLimits {
   readonly scanKeys: number;
   /** An index that no definition needs is kept current for this long, in case it is created again. */
   readonly unusedMs: number;
-  /** A search whose results keep changing pauses applying for at most this long. */
-  readonly pauseMs: number;
   /** The memory of all running searches on a node. */
   readonly searchBytesMax: number;
+  /** The part of it that the old versions of changed documents may take. */
+  readonly oldRowBytesMax: number;
+  /** This many long searches run at once on a node, and the second number of waiting ones keep their views. */
+  readonly longSearchesMax: number;
+  readonly waitingViewsMax: number;
 }
 
 export const INDEX_LIMITS: IndexLimits = {
@@ -57,8 +60,10 @@ export const INDEX_LIMITS: IndexLimits = {
   directTextBytes: 8 * KIB,
   scanKeys: 4_096,
   unusedMs: 60_000,
-  pauseMs: 500,
   searchBytesMax: 1_024 * MIB,
+  oldRowBytesMax: 256 * MIB,
+  longSearchesMax: 8,
+  waitingViewsMax: 32,
 };
 
 export const indexLimitsFor = ({ totalBytes }: MemoryBudget): IndexLimits => ({
@@ -67,4 +72,5 @@ export const indexLimitsFor = ({ totalBytes }: MemoryBudget): IndexLimits => ({
   allTailsBytes: Math.min(INDEX_LIMITS.allTailsBytes, totalBytes / 64),
   marksBytesMax: Math.min(INDEX_LIMITS.marksBytesMax, totalBytes / 8),
   searchBytesMax: Math.min(INDEX_LIMITS.searchBytesMax, totalBytes / 4),
+  oldRowBytesMax: Math.min(INDEX_LIMITS.oldRowBytesMax, totalBytes / 16),
 });

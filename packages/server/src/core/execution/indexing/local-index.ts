@@ -1,20 +1,13 @@
-import {
-  ALL_SLOTS,
-  assert,
-  coverageProbe,
-  latin1,
-  latin1Bytes,
-  SLOT_COUNT,
-  type Slot,
-  type SlotRange,
-} from "../../base/index.ts";
+import { ALL_SLOTS, assert, coverageProbe, latin1, latin1Bytes, type Slot, type SlotRange } from "../../base/index.ts";
 import type { Schema } from "../../search/index.ts";
 import {
   liveCountOf,
   MemoryBlocks,
   Segment,
+  type SegmentBuilder,
   type SegmentOptions,
   type SegmentState,
+  type Wait,
   type Work,
   withoutKeys,
   withoutSlots,
@@ -22,10 +15,12 @@ import {
 import type { IndexRoot } from "../../storage/store/index.ts";
 import type { IndexStatus } from "../state-machine/index.ts";
 import { Batch, type Failures } from "./batch.ts";
+import { type BuildCause, BuildProgress } from "./build-progress.ts";
 import { DirtySlots } from "./dirty-slots.ts";
 import { type LoadedIndex, Manifest } from "./manifest.ts";
 import { type JournalPosition, Marks } from "./marks.ts";
-import { MISSED, readDocuments } from "./read-documents.ts";
+import { Permits } from "./permits.ts";
+import { readDocuments } from "./read-documents.ts";
 import { type ListedSegment, releaseAll, SegmentList } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
 import { scanStep } from "./slot-scan.ts";
@@ -38,6 +33,10 @@ const HOLDING_MARKS_FACTOR = 32;
 const UNFINISHED_ROUNDS_MAX = 2;
 
 const MARKS_SHARES = 256;
+/** Further searches of one index wait before they begin, which leaves room for those of the other indexes. */
+const SHORT_SEARCHES_MAX = 64;
+/** A tail may take this many times `tailBytes` before it counts for the node's `TailBudget`. */
+const TAIL_SHARE_FACTOR = 3;
 /** A scan waits while `SegmentList.backlog` is this high. */
 const SCAN_BACKLOG_MAX: number = 2 / 3;
 
@@ -70,6 +69,8 @@ export class LocalIndex {
   readonly schemaChecksum: number;
   readonly prefixes: readonly Uint8Array[];
   readonly root: IndexRoot;
+  readonly progress: BuildProgress;
+  readonly shortSearches: Permits = new Permits(SHORT_SEARCHES_MAX);
   isStopped = false;
   readonly #shard: IndexedShard;
   readonly #onError: (error: unknown) => void;
@@ -91,22 +92,26 @@ export class LocalIndex {
   #committed: Coverage;
   #storing: Coverage;
   #stored: Coverage;
+  /** The size of the segments in memory. */
   #memoryBytes = 0;
+  /** The former batch, during its commit. */
+  #committing: SegmentBuilder | undefined;
+  /** Since when a search has paused applying. */
+  #pausedSinceMs: number | undefined;
   /** This index's part of `IndexResources.markBytes`. */
   #markBytes = 0;
   #tailSinceMs: number | undefined;
   #isTailOld = false;
   #hasOldMarks = false;
-  /** It is measured at most once per tick, however many searches wait. */
-  #indexedShare: number | undefined;
 
   constructor(
     shard: IndexedShard,
     schema: Schema,
     root: IndexRoot,
-    loaded: LoadedIndex | undefined,
+    origin: LoadedIndex | BuildCause,
     onError: (error: unknown) => void,
   ) {
+    const loaded = typeof origin === "string" ? undefined : origin;
     const { node, source } = shard;
     const { blockBytes, windowDocuments, directTextBytes } = node.indexing.limits;
     const { vectorKernel } = node.indexing;
@@ -114,6 +119,7 @@ export class LocalIndex {
     this.schema = schema;
     this.root = root;
     this.#onError = onError;
+    this.progress = new BuildProgress(source, this.#slots, typeof origin === "string" ? origin : "rebuild");
     this.schemaChecksum = node.env.checksum(latin1Bytes(schema.id));
     this.prefixes = schema.prefixes.map(latin1Bytes);
     this.options = { seed: loaded?.seed ?? node.env.random32() >>> 0, blockBytes, windowDocuments, vectorKernel };
@@ -127,6 +133,8 @@ export class LocalIndex {
     );
     this.#batch = new Batch(source, schema, this.options, node.indexing.stemmers, {
       directTextBytes,
+      mayReadPages: () => !node.indexing.tailBudget.isFull,
+      onPagesRead: () => this.#chargeTail(),
       onFailure: (key, lastReason) => {
         this.#failures = { count: this.#failures.count + 1, lastKey: latin1(key), lastReason };
       },
@@ -137,6 +145,7 @@ export class LocalIndex {
     [this.#read, this.#committed, this.#storing] = [this.#stored, this.#stored, this.#stored];
     if (loaded !== undefined) this.#marks.load(loaded.rows, loaded.journalFrom);
     for (const range of loaded?.dirtySlots ?? [ALL_SLOTS]) this.#slots.add(range);
+    if (loaded !== undefined && !this.isBuilding) this.progress.cause = undefined;
     this.#hasOldMarks = true;
     this.wake();
   }
@@ -181,7 +190,8 @@ export class LocalIndex {
     this.#tailSinceMs = covers(this.#storing, this.#read) ? undefined : (this.#tailSinceMs ?? nowMs);
     this.#isTailOld = nowMs - (this.#tailSinceMs ?? nowMs) >= limits.tailMs;
     this.#hasOldMarks = this.#marks.size > 0;
-    this.#indexedShare = undefined;
+    this.progress.tick();
+    if (!this.isBuilding) this.progress.cause = undefined;
     this.#segments.maintain();
     if (this.#hasOldMarks || this.#isStoreDue || this.#dirtyRun !== undefined || this.#onProgress !== undefined)
       this.wake();
@@ -203,6 +213,7 @@ export class LocalIndex {
     this.#task?.cancel();
     this.#segments.stop();
     node.indexing.tails.delete(this);
+    node.indexing.tailBudget.setExcess(this, 0);
     this.#countMarks(-this.#markBytes);
     for (const request of [...this.#cut.splice(0), ...this.#requests]) request.onView(undefined);
     this.#requests.clear();
@@ -221,20 +232,15 @@ export class LocalIndex {
   }
 
   get indexedShare(): number {
-    if (!this.isBuilding) return 1;
-    this.#indexedShare ??= this.#measureShare();
-    return this.#indexedShare;
+    return this.isBuilding ? this.progress.share : 1;
   }
 
-  #measureShare(): number {
-    const { source } = this.#shard;
-    let [indexed, all] = [0, 0];
-    for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
-      const keys = source.ownership.excludes(slot as Slot) ? 0 : source.keysInSlot(slot as Slot);
-      all += keys;
-      if (this.#slots.isClean(slot)) indexed += keys;
-    }
-    return indexed / (all + 1);
+  /** See `IndexCounts`. The batch has the documents that a scan has read since the last commit. */
+  get expectedDocuments(): number {
+    const isRebuilding = this.isBuilding && this.progress.cause !== "definition";
+    const live = this.#segments.all.reduce((sum, state) => sum + liveCountOf(state), 0);
+    const uncommitted = isRebuilding ? this.#batch.builder.size + (this.#committing?.size ?? 0) + this.#marks.size : 0;
+    return this.progress.expectedDocuments(live + uncommitted, isRebuilding);
   }
 
   get scanSteps(): number {
@@ -325,12 +331,13 @@ export class LocalIndex {
   *#advance(): Work<boolean> {
     const { dueMarks } = this.#shard.node.indexing.limits;
     const isAwaited = this.#requests.size > 0 && !this.isBuilding;
-    if (!isAwaited) this.#unfinishedRounds = 0;
+    if (!isAwaited) this.#endPause();
     if (isAwaited && this.#marks.size === 0) yield* this.#commitForSearches();
     else if (this.#isStoreDue && this.#segments.mayStore && !covers(this.#committed, this.#read)) yield* this.#commit();
     else if (this.#marks.weightOf(dueMarks) >= (isAwaited || this.#hasOldMarks ? 1 : dueMarks)) {
       yield* this.#readMarks();
       if (isAwaited && this.#marks.size > 0) this.#unfinishedRounds += 1;
+      if (this.#holdsForSearch) this.#pausedSinceMs ??= this.#shard.node.env.monotonicMs();
     } else return false;
     return true;
   }
@@ -368,7 +375,14 @@ export class LocalIndex {
   #onSegmentsChanged(): void {
     this.#memoryBytes = this.#segments.inMemory.reduce((sum, { segment }) => sum + segment.header.bytes, 0);
     this.root.wantsFlush ||= this.#segments.all.length > this.#segments.inMemory.length;
+    this.#chargeTail();
     this.#shard.wake();
+  }
+
+  #chargeTail(): void {
+    const { tailBudget, tailBytes } = this.#shard.node.indexing;
+    const bytes = this.#batch.bytes + (this.#committing?.bytes ?? 0) + this.#memoryBytes;
+    tailBudget.setExcess(this, bytes - TAIL_SHARE_FACTOR * tailBytes);
   }
 
   *#readMarks(): Work {
@@ -382,7 +396,7 @@ export class LocalIndex {
       const [slot, key] = [marked.slotAt(at), records.view(at)];
       if (!this.#slots.isClean(slot) && this.#slots.awaitsScan(slot, latin1(key))) return key.length;
       const cost = this.#batch.add(slot, key, hashes.at(at), marked.mayBeIndexed(at));
-      if (cost !== MISSED) this.#marks.onIndexed(cost);
+      if (cost >= 0) this.#marks.onIndexed(cost);
       return cost;
     };
     yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#betweenSteps);
@@ -406,6 +420,7 @@ export class LocalIndex {
     const parts = { shard: this.#shard, slots: this.#slots, batch: this.#batch, between: this.#betweenSteps };
     yield* scanStep({ ...parts, schema, seed: options.seed }, run);
     this.#read = { ...this.#read, steps: this.#slots.steps };
+    if (!this.isBuilding) this.progress.cause = undefined;
     return true;
   }
 
@@ -421,24 +436,44 @@ export class LocalIndex {
   }
 
   readonly #betweenSteps = (): Work | undefined =>
-    this.#batch.isUnfinished || this.#isBatchFull ? this.#commitIfFull() : undefined;
+    this.#batch.isUnfinished || this.#isBatchFull || this.#shard.node.indexing.tailBudget.isFull
+      ? this.#makeRoom()
+      : undefined;
 
-  *#commitIfFull(): Work {
+  *#makeRoom(): Work {
+    const { tailBudget } = this.#shard.node.indexing;
     yield* this.#batch.finish();
-    if (!this.#isBatchFull) return;
-    // A waiting search may have paused applying. Leaders propose nothing during a backlog, which bounds it then.
-    for (this.#maintain(); this.#isBacklogged && !this.#holdsForSearch; this.#maintain()) {
-      coverageProbe("index: indexing waits for the tail to be written");
-      yield (resume) => {
-        this.#onProgress = resume;
-      };
+    if (this.#isBatchFull) {
+      // A waiting search may have paused applying. Leaders propose nothing during a backlog, which bounds it then.
+      for (this.#maintain(); this.#isBacklogged && !this.#holdsForSearch; this.#maintain()) {
+        coverageProbe("index: indexing waits for the tail to be written");
+        yield this.#awaitProgress;
+      }
+      yield* this.#commit();
     }
-    yield* this.#commit();
-    this.#maintain();
+    this.#chargeTail();
+    for (this.#maintain(); tailBudget.isFull; this.#maintain()) {
+      coverageProbe("index: indexing waits for the node's budget");
+      tailBudget.wakeWithRoom(this);
+      yield this.#awaitProgress;
+      // The tail's share shrinks when other indexes get tails.
+      if (this.#isBatchFull) yield* this.#commit();
+    }
   }
+
+  readonly #awaitProgress: Wait = (resume) => {
+    this.#onProgress = resume;
+  };
 
   get #holdsForSearch(): boolean {
     return this.#unfinishedRounds >= UNFINISHED_ROUNDS_MAX && this.#requests.size > 0;
+  }
+
+  #endPause(): void {
+    const { env, indexing } = this.#shard.node;
+    if (this.#pausedSinceMs !== undefined) indexing.pausedMs += env.monotonicMs() - this.#pausedSinceMs;
+    this.#pausedSinceMs = undefined;
+    this.#unfinishedRounds = 0;
   }
 
   *#commitForSearches(): Work {
@@ -450,7 +485,7 @@ export class LocalIndex {
       coverageProbe("index: applying paused for a view");
       this.#shard.wake();
     }
-    this.#unfinishedRounds = 0;
+    this.#endPause();
     yield* this.#commit();
     for (const request of this.#cut.splice(0)) request.onView(this.#segments.all);
   }
@@ -459,10 +494,12 @@ export class LocalIndex {
     const coverage = this.#read;
     if (this.#batch.builder.size > 0) {
       const builder = this.#batch.take();
+      this.#committing = builder;
       const blocks = new MemoryBlocks();
       const header = yield* builder.build(blocks);
       const states = yield* withoutKeys(this.#segments.all, builder.replacedKeys, this.options.seed);
       this.#segments.replace(states, header.documents === 0 ? undefined : new Segment(header, blocks));
+      this.#committing = undefined;
     }
     assert(coverage === this.#read, "no key is read during a commit");
     this.#committed = coverage;

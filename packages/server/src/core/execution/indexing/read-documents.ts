@@ -4,6 +4,8 @@ import type { IndexedShard } from "./services.ts";
 
 /** The result of an attempt for which the source has missed rows. */
 export const MISSED = -1;
+/** The result of an attempt that must be repeated after `between`, which waits for its cause to end. */
+export const BLOCKED = -2;
 /** The rows of this many keys are fetched together. */
 const CHUNK_KEYS = 512;
 /** One fetch asks for about this many rows, and reads about this much. */
@@ -14,7 +16,7 @@ export const STEP_BYTES: number = 128 * 1024;
 
 /**
  * Calls `attempt` for each of `count` keys until it succeeds, and fetches the rows that it misses. `attempt` reads one
- * key from the shard's source, and returns its cost in bytes, or MISSED. `between` runs at each yield.
+ * key from the shard's source, and returns its cost in bytes, MISSED or BLOCKED. `between` runs at each yield.
  */
 export function* readDocuments(
   shard: IndexedShard,
@@ -70,6 +72,7 @@ function* attemptSome(
     keyspace.withoutCountingAccesses(() => {
       for (; hasMore() && bytes < stepBytes; next += 1) {
         const cost = attempt(pending[next] as number);
+        if (cost === BLOCKED) return;
         bytes += cost === MISSED ? 1_024 + source.workBytes : cost;
         if (cost !== MISSED) continue;
         missed.push(pending[next] as number);

@@ -5,10 +5,13 @@ import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { ExceptionHandler } from "../commands/index.ts";
 import type { DocumentSource } from "../state-machine/index.ts";
 import { INDEX_LIMITS, type IndexLimits } from "./limits.ts";
+import { LongSearches } from "./long-searches.ts";
 import { Permits } from "./permits.ts";
+import type { SharedScans } from "./shared-scans.ts";
+import { TailBudget } from "./tail-budget.ts";
 import type { TaskServices } from "./task.ts";
 
-/** Further searches wait for their turns. */
+/** Further searches wait before they begin. */
 const RUNNING_SEARCHES_MAX = 128;
 /** However many indexes share the memory, a tail may have this size. Smaller ones would need too many merges. */
 const TAIL_BYTES_MIN: number = 128 * 1024;
@@ -18,7 +21,7 @@ export interface IndexingCounts {
   readonly searchBytes: number;
   /** How often a search has begun again. */
   readonly restarts: number;
-  /** For how long searches have paused applying (see `ApplyPause`). */
+  /** For how long searches have paused applying in order to get their views. */
   readonly pausedMs: number;
   /** How often an index was discarded after an error. */
   readonly discards: number;
@@ -32,11 +35,15 @@ export class IndexResources implements IndexingCounts {
   /** A merge on disk needs memory and free space for its output. With two, a small one need not wait for a large one. */
   readonly merges: Permits = new Permits(2);
   readonly searches: Permits = new Permits(RUNNING_SEARCHES_MAX);
+  readonly longSearches: LongSearches;
+  readonly tailBudget: TailBudget;
   /** The indexes whose tails are not empty. */
   readonly tails: Set<object> = new Set();
   /** The memory of all marked keys. */
   markBytes = 0;
   searchBytes = 0;
+  /** The part of `searchBytes` that `OldRows` holds. */
+  oldRowBytes = 0;
   restarts = 0;
   pausedMs = 0;
   discards = 0;
@@ -46,6 +53,8 @@ export class IndexResources implements IndexingCounts {
     this.readModule = readModule;
     this.stemmers = new Stemmers(readModule);
     this.limits = limits;
+    this.longSearches = new LongSearches(limits.longSearchesMax);
+    this.tailBudget = new TailBudget(limits);
   }
 
   readonly vectorKernel = (): VectorKernel => {
@@ -74,6 +83,7 @@ export interface IndexedShard {
   readonly node: IndexingNode;
   readonly keyspace: Keyspace;
   readonly source: DocumentSource;
+  readonly scans: Pick<SharedScans, "request" | "withdraw">;
   /** Lets the replica propose and apply entries, for which it may have waited. */
   wake(): void;
 }

@@ -1,17 +1,25 @@
 import { coverageProbe, databaseOf, hashSlotOf, type Slot } from "../../base/index.ts";
 import { recordEvent } from "../../env/index.ts";
-import type { IndexDefinition, Schema } from "../../search/index.ts";
+import { extendsSchema, formerSchemaAmong, type IndexDefinition, type Schema } from "../../search/index.ts";
 import { CorruptSegment } from "../../segments/index.ts";
-import { type IndexRoot, type KeyObserver, type Keyspace, NO_ROW } from "../../storage/store/index.ts";
+import { type IndexRoot, type KeyObserver, type Keyspace, NO_ROW, type Row } from "../../storage/store/index.ts";
 import { bulk, err, indexCalled, NIL, noSuchIndex, type Reply } from "../commands/index.ts";
-import { type DocumentSource, INDEX_STATUS_CODEC, type IndexState, type IndexStatus } from "../state-machine/index.ts";
-import { ApplyPause } from "./apply-pause.ts";
+import {
+  type DocumentSource,
+  INDEX_STATUS_CODEC,
+  type IndexState,
+  type IndexStatus,
+  isOfType,
+} from "../state-machine/index.ts";
+import type { BuildCause } from "./build-progress.ts";
 import { LocalIndex } from "./local-index.ts";
 import { type LoadedIndex, loadIndex, mayLackDocuments } from "./manifest.ts";
+import { OldRows } from "./old-rows.ts";
 import { printableName } from "./printable-name.ts";
 import type { IndexingNode } from "./services.ts";
 import type { SearchedShard } from "./shard-search.ts";
 import { ShardSearches } from "./shard-searches.ts";
+import { SharedScans } from "./shared-scans.ts";
 
 /** An index is rebuilt after an error. After this many, each within FAILED_MS of the last, it waits for that long. */
 const ERRORS_MAX = 3;
@@ -40,13 +48,18 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   readonly keyspace: Keyspace;
   readonly source: DocumentSource;
   readonly wake: () => void;
-  readonly pause: ApplyPause = new ApplyPause(this);
+  readonly oldRows: OldRows;
+  readonly scans: SharedScans = new SharedScans(this);
   readonly searches: ShardSearches = new ShardSearches(this);
   #indexes: readonly LocalIndex[] = [];
   #definitions: readonly IndexDefinition[] | undefined;
   /** The physical database that the indexes cover, or undefined if it has been cleared. */
   #database: number | undefined;
   readonly #unusedSinceMs: Map<LocalIndex, number> = new Map();
+  /** For the id of each schema that is being built after FT.ALTER, the index that serves meanwhile. */
+  readonly #predecessors: Map<string, LocalIndex> = new Map();
+  /** The cause of the builds for further definitions. */
+  #cause: BuildCause = "rebuild";
   /** The recent errors, by the id of the schema. */
   readonly #errors: Map<string, Errors> = new Map();
   #tickWaiters: (() => void)[] = [];
@@ -57,9 +70,16 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     this.keyspace = keyspace;
     this.source = source;
     this.wake = wake;
+    this.oldRows = new OldRows(keyspace, node.indexing);
     this.#database = source.database;
     for (const root of node.store.indexes.rootsOf(keyspace).slice())
       if (!this.#load(root)) node.store.indexes.dropRoot(keyspace, root);
+    // An index without a definition has been loaded only if FT.ALTER may have replaced it.
+    const undefinedOnes = this.#indexes.filter(
+      (index) => !source.definitions.some(({ schema }) => schema.id === index.schema.id),
+    );
+    for (const { schema } of source.definitions)
+      for (const index of undefinedOnes) this.#offerPredecessor(schema, index);
     this.sync();
   }
 
@@ -68,9 +88,10 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     try {
       const stored = root.takeStored();
       const loaded = stored && loadIndex(this, stored);
-      const schema = this.source.definitions.find((definition) => definition.schema.id === loaded?.schemaId)?.schema;
-      if (loaded === undefined || schema === undefined || this.#indexOf(schema) !== undefined) return false;
-      if (mayLackDocuments(loaded, schema)) return false;
+      if (loaded === undefined) return false;
+      const schemas = this.source.definitions.map(({ schema }) => schema);
+      const schema = schemas.find(({ id }) => id === loaded.schemaId) ?? formerSchemaAmong(schemas, loaded.schemaId);
+      if (schema === undefined || this.#indexOf(schema) !== undefined || mayLackDocuments(loaded, schema)) return false;
       this.#open(schema, root, loaded);
       return true;
     } catch (error) {
@@ -80,12 +101,12 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   }
 
   /** Tries again after an error, until the index counts as failed. */
-  #create(schema: Schema): void {
+  #create(schema: Schema, cause: BuildCause): void {
     const { indexes } = this.node.store;
     while (this.#indexOf(schema) === undefined && !this.#hasFailed(schema)) {
       const root = indexes.createRoot(this.keyspace);
       try {
-        this.#open(schema, root, undefined);
+        this.#open(schema, root, cause);
       } catch (error) {
         indexes.dropRoot(this.keyspace, root);
         this.#recordError(schema, error);
@@ -108,9 +129,9 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     return this.#indexes.find(({ schema }) => schema.id === id);
   }
 
-  #open(schema: Schema, root: IndexRoot, loaded: LoadedIndex | undefined): void {
-    if (loaded !== undefined) coverageProbe("index: loaded from disk");
-    const index: LocalIndex = new LocalIndex(this, schema, root, loaded, (error) => this.#onError(index, error));
+  #open(schema: Schema, root: IndexRoot, origin: LoadedIndex | BuildCause): void {
+    if (typeof origin !== "string") coverageProbe("index: loaded from disk");
+    const index: LocalIndex = new LocalIndex(this, schema, root, origin, (error) => this.#onError(index, error));
     this.#indexes = [...this.#indexes, index];
     this.keyspace.keyObserver = this;
   }
@@ -118,6 +139,7 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   #drop(index: LocalIndex): void {
     this.#indexes = this.#indexes.filter((other) => other !== index);
     this.#unusedSinceMs.delete(index);
+    for (const [id, old] of this.#predecessors) if (old === index) this.#predecessors.delete(id);
     if (this.#indexes.length === 0) this.keyspace.keyObserver = undefined;
     index.drop();
     this.wake();
@@ -125,27 +147,65 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
 
   /** Follows the definitions and the database. Call this after applying entries, before anything else runs. */
   sync(): void {
-    const { definitions, database } = this.source;
-    if (this.#isClosed || (definitions === this.#definitions && database === this.#database)) return;
+    const { definitions, database, ownership } = this.source;
+    this.oldRows.settle();
+    if (this.#isClosed) return;
     if (database !== this.#database) for (const index of this.#indexes) this.#drop(index);
+    if (definitions !== this.#definitions || database !== this.#database) this.#follow(definitions, database);
+    this.#cause = ownership.report.owned.length > 0 ? "definition" : "move";
+  }
+
+  #follow(definitions: readonly IndexDefinition[], database: number): void {
+    const before = new Map(this.#definitions?.map(({ name, schema }) => [name, schema]));
     this.#definitions = definitions;
     this.#database = database;
-    const { env } = this.node;
     // A new index must not report the failures of a dropped one, whose documents may have been repaired since.
     for (const index of this.#unusedSinceMs.keys()) if (index.hasFailures) this.#drop(index);
-    for (const { schema } of definitions) this.#create(schema);
+    for (const { name, schema } of definitions) {
+      const old = before.get(name);
+      const isNew = old === undefined || (old.id !== schema.id && !extendsSchema(schema, old));
+      const former = old && this.#indexOf(old);
+      if (old !== undefined)
+        for (const index of [this.#predecessors.get(old.id), former]) this.#offerPredecessor(schema, index);
+      // A definition that is altered during its first build is still new.
+      const isFirst = isNew || (former?.progress.cause === "definition" && !this.#predecessors.has(schema.id));
+      this.#create(schema, isFirst || this.#cause === "move" ? this.#cause : "rebuild");
+    }
     const used = new Set(definitions.map(({ schema }) => schema.id));
+    for (const id of this.#errors.keys()) if (!used.has(id)) this.#errors.delete(id);
+    for (const id of this.#predecessors.keys()) if (!used.has(id)) this.#predecessors.delete(id);
+    this.#findUnused();
+  }
+
+  /** The index becomes the schema's predecessor if it has been complete, and has the most of its fields. */
+  #offerPredecessor(schema: Schema, index: LocalIndex | undefined): void {
+    if (index === undefined || index.progress.cause !== undefined || !extendsSchema(schema, index.schema)) return;
+    const other = this.#predecessors.get(schema.id);
+    if (other === undefined || extendsSchema(index.schema, other.schema)) this.#predecessors.set(schema.id, index);
+  }
+
+  /** An index is in use while it has a definition, or while its successor has never been complete. */
+  #findUnused(): void {
+    const used = new Set(this.#definitions?.map(({ schema }) => schema.id));
+    const byId = new Map(this.#indexes.map((index) => [index.schema.id, index]));
+    for (const [id, old] of this.#predecessors) {
+      if (byId.get(id)?.progress.cause === undefined) this.#predecessors.delete(id);
+      else used.add(old.schema.id);
+    }
     for (const index of this.#indexes) {
       if (used.has(index.schema.id)) this.#unusedSinceMs.delete(index);
-      else if (!this.#unusedSinceMs.has(index)) this.#unusedSinceMs.set(index, env.monotonicMs());
+      else if (!this.#unusedSinceMs.has(index)) this.#unusedSinceMs.set(index, this.node.env.monotonicMs());
     }
-    for (const id of this.#errors.keys()) if (!used.has(id)) this.#errors.delete(id);
     for (const index of [...this.#unusedSinceMs.keys()].slice(0, -UNUSED_MAX)) this.#drop(index);
+  }
+
+  predecessorOf(index: LocalIndex): LocalIndex | undefined {
+    return this.#predecessors.size > 0 && index.isBuilding ? this.#predecessors.get(index.schema.id) : undefined;
   }
 
   // --- KeyObserver
 
-  changed(slot: Slot, key: Uint8Array): void {
+  changed(slot: Slot, key: Uint8Array, row: Row | null | undefined): void {
     if (databaseOf(slot) !== this.#database) return;
     let existed: boolean | undefined;
     for (const index of this.#indexes) {
@@ -153,9 +213,21 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
         if (!startsWith(key, prefix)) continue;
         existed ??= this.keyspace.expiryOf(slot, key) !== NO_ROW;
         index.mark(hashSlotOf(slot), key, existed);
+        if (existed ? row === null : row) this.#countKey(index, slot, key, row);
         break;
       }
     }
+    if (existed === true) this.oldRows.keepRow(slot, key);
+  }
+
+  /** Counts a key that is created with `row`, or deleted. A key that is not in memory may have had the index's type. */
+  #countKey({ progress, schema }: LocalIndex, slot: Slot, key: Uint8Array, row: Row | null | undefined): void {
+    const kind = row ? row.kind : this.keyspace.kindOf(slot, key);
+    if (kind === undefined || isOfType({ kind }, schema.keyType)) progress.addedKeys += row ? 1 : -1;
+  }
+
+  pageChanged(slot: Slot, name: Uint8Array): void {
+    if (databaseOf(slot) === this.#database) this.oldRows.keepPage(slot, name);
   }
 
   cleared(database: number | undefined): void {
@@ -172,10 +244,11 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
 
   get holdsApplying(): boolean {
     for (const index of this.#indexes) if (index.holdsApplying) return true;
-    return this.pause.isActive;
+    return false;
   }
 
   tick(nowMs: number): void {
+    if (this.#predecessors.size > 0) this.#findUnused();
     for (const [index, sinceMs] of this.#unusedSinceMs)
       if (nowMs - sinceMs >= this.node.indexing.limits.unusedMs || index.isBuilding) this.#drop(index);
     for (const [id, { lastMs }] of this.#errors) {
@@ -184,6 +257,7 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
       this.#reopen();
     }
     if (this.#indexes.length > 0) this.#forEach((index) => index.tick(nowMs));
+    this.scans.tick();
     this.searches.tick(nowMs);
     if (this.#tickWaiters.length > 0) for (const resume of this.#tickWaiters.splice(0)) resume();
   }
@@ -232,8 +306,7 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   }
 
   #reopen(): void {
-    this.#definitions = undefined;
-    this.sync();
+    if (!this.#isClosed) this.#follow(this.source.definitions, this.source.database);
   }
 
   #hasFailed({ id }: Schema): boolean {
@@ -255,13 +328,23 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   #statusOf({ name, schema }: IndexDefinition): IndexStatus {
     const sizes = { documents: 0, bytes: 0, segments: 0, failures: 0, lastFailedKey: "", lastFailure: "" };
     const error = this.#errors.get(schema.id)?.text ?? "the replica has stopped";
-    return this.#indexOf(schema)?.statusAs(name) ?? { name, isBuilding: false, indexedShare: 0, ...sizes, error };
+    const index = this.#indexOf(schema);
+    if (index === undefined) return { name, isBuilding: false, indexedShare: 0, ...sizes, error };
+    const old = this.predecessorOf(index);
+    return { ...index.statusAs(name), ...(old && { documents: old.statusAs(name).documents }) };
   }
 
   /** The reply to INDEX_STATUS. */
   statusReply(name: string): Reply {
     const definition = this.source.definitions.find((one) => one.name === name);
-    return definition === undefined ? NIL : bulk(INDEX_STATUS_CODEC.encode(this.#statusOf(definition)));
+    if (definition === undefined) return NIL;
+    const own = this.#indexOf(definition.schema);
+    const index = own && (this.predecessorOf(own) ?? own);
+    const counts = index && {
+      expectedDocuments: index.expectedDocuments,
+      isFirstBuild: index.progress.cause === "definition",
+    };
+    return bulk(INDEX_STATUS_CODEC.encode({ ...this.#statusOf(definition), ...counts }));
   }
 
   /** The state of each defined index on this replica. */
@@ -285,6 +368,14 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     for (const { count } of this.#errors.values()) if (count >= ERRORS_MAX) return "failed";
     if (!this.#indexes.some((index) => index.isBuilding && !this.#unusedSinceMs.has(index))) return "ready";
     return this.node.isDiskNearlyFull() ? "blocked" : "building";
+  }
+
+  /** Like `state`, but a build counts only if a move may have caused it. */
+  get stateForMoves(): IndexState {
+    const { state = "ready" } = this;
+    const isForMove = (index: LocalIndex): boolean =>
+      index.isBuilding && (index.progress.cause ?? "move") === "move" && !this.#unusedSinceMs.has(index);
+    return state === "building" && !this.#indexes.some(isForMove) ? "ready" : state;
   }
 
   /** The index of each name, which is undefined if it has failed. */

@@ -1,4 +1,4 @@
-import { coverageProbe, REPLY_BYTES_MAX, SLOT_COUNT } from "../../base/index.ts";
+import { coverageProbe, REPLY_OBJECT_BYTES, SLOT_COUNT } from "../../base/index.ts";
 import {
   type CompiledSearch,
   compileSearch,
@@ -18,7 +18,6 @@ import {
   hitsOf,
   MemoryBlocks,
   matchingAmong,
-  type SearchMemory,
   Segment,
   SegmentBuilder,
   type SegmentState,
@@ -28,26 +27,28 @@ import {
   withExpiredFields,
 } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
-import { noEffectError, type Reply, slotOfKey } from "../commands/index.ts";
+import { array, bulk, noEffectError, type Reply, slotOfKey } from "../commands/index.ts";
 import {
   encodeResultInSteps,
   encodeShardResult,
   fieldExpiryOf,
   type Moment,
+  SEARCH_MS_MAX,
+  type SearchProgress,
   type SearchRequest,
   ttlOf,
 } from "../state-machine/index.ts";
-import type { ApplyPause } from "./apply-pause.ts";
-import { planHits } from "./hit-plan.ts";
+import { needsFieldsFrom, planHits } from "./hit-plan.ts";
 import type { LocalIndex, ViewRequest } from "./local-index.ts";
-import { PageContents } from "./page-contents.ts";
+import { LostPage, type OldRows, type OldView } from "./old-rows.ts";
 import { MISSED, readDocuments } from "./read-documents.ts";
+import { SearchAdmission } from "./search-admission.ts";
 import { type ListedSegment, releaseAll, retainAll } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
 import { tagValues } from "./tag-values.ts";
+import type { TimeShare } from "./task.ts";
 
-/** After this many attempts whose results have changed, a search pauses applying. After the second number it fails. */
-const UNPAUSED_ATTEMPTS = 2;
+/** A search fails if this many attempts have each lost the old version of a result. */
 const ATTEMPTS_MAX = 5;
 
 /** A search that has met too many expired fields tries again after this many ticks. */
@@ -72,67 +73,76 @@ export interface SearchOutcome {
 }
 
 export interface SearchedShard extends IndexedShard {
-  readonly pause: ApplyPause;
+  readonly oldRows: OldRows;
   /** Returns the index, or the error if it does not exist or has failed. */
   indexNamed(name: string): LocalIndex | Reply;
+  /** Returns the index from before FT.ALTER, while this one is being built. */
+  predecessorOf(index: LocalIndex): LocalIndex | undefined;
   /** Calls `resume` at the next tick. */
   nextTick(resume: () => void): void;
 }
 
+/** The index of the search's name, and the one that answers it. */
+interface Indexes {
+  readonly defined: LocalIndex;
+  readonly index: LocalIndex;
+}
+
 interface View {
   readonly moment: Moment;
+  readonly oldRows: OldView;
   readonly segments: readonly ListedSegment[];
 }
 
+/** What an attempt must release. */
+type Held = { -readonly [Part in keyof View]?: View[Part] };
+
+function release({ oldRows, segments = [] }: Held): void {
+  oldRows?.release();
+  releaseAll(segments);
+}
+
 /** One FT.SEARCH on one shard. Its result is the state at one moment, while writes go on. */
-export class ShardSearch implements SearchMemory {
+export class ShardSearch {
   readonly options: SearchOptions;
+  readonly admission: SearchAdmission;
   readonly #shard: SearchedShard;
   readonly #request: SearchRequest;
   readonly #clockMs: number;
   readonly #argumentBytes: number;
-  #bytes = 0;
-  /** What the last attempt has read. */
-  #earlier: PageContents | undefined;
+  /** The index of the last attempt. */
+  #index: LocalIndex | undefined;
   /** The last attempt has met too many expired fields. */
   #awaitsExpiry = false;
 
-  constructor(shard: SearchedShard, request: SearchRequest, args: readonly Uint8Array[], clockMs: number) {
+  constructor(
+    shard: SearchedShard,
+    request: SearchRequest,
+    args: readonly Uint8Array[],
+    clockMs: number,
+    share: TimeShare,
+  ) {
     this.#shard = shard;
     this.#request = request;
     this.options = { ...parseSearchOptions(args), marksJsonTypes: request.marksJsonTypes };
+    this.admission = new SearchAdmission(shard.node, this.options.timeoutMs ?? SEARCH_MS_MAX, share);
     this.#argumentBytes = args.reduce((sum, { length }) => sum + length + ARGUMENT_BYTES, 0);
     this.#clockMs = clockMs;
   }
 
-  reserve(bytes: number): void {
-    const resources = this.#shard.node.indexing;
-    const { searchBytesMax } = resources.limits;
-    this.#bytes += bytes;
-    resources.searchBytes += bytes;
-    const bytesMax = Math.min(searchBytesMax, REPLY_BYTES_MAX);
-    if (this.#bytes > bytesMax)
-      throw new SearchError(
-        `ERR the search needs more than ${bytesMax} bytes of memory; lower LIMIT, RETURN fewer fields, or shorten the query`,
-      );
-    // Small searches go on, so that one large search cannot make them fail.
-    if (resources.searchBytes > searchBytesMax && this.#bytes > searchBytesMax / 128)
-      throw new SearchError(
-        `ERR the node's memory for searches is full (${searchBytesMax} bytes); run fewer large ones at once, ask for fewer documents, or raise the setting memoryMib`,
-      );
-  }
-
-  release(bytes: number): void {
-    this.#bytes -= bytes;
-    this.#shard.node.indexing.searchBytes -= bytes;
+  get progress(): SearchProgress {
+    const index = this.#index?.isStopped === false ? this.#index : undefined;
+    return { isBuilding: index?.isBuilding === true, indexedShare: index?.indexedShare ?? 1 };
   }
 
   *run(): Work<SearchOutcome> {
+    const { admission } = this;
     try {
-      this.reserve(this.#argumentBytes);
+      admission.reserveArguments(this.#argumentBytes);
       return yield* this.#runAttempts();
     } finally {
-      this.release(this.#bytes);
+      admission.release(admission.bytes);
+      admission.leave();
     }
   }
 
@@ -141,25 +151,47 @@ export class ShardSearch implements SearchMemory {
     for (let attempts = 0; attempts < ATTEMPTS_MAX; ) {
       // A shard without slots gets no changes of the definitions.
       if (shard.source.ownership.report.owned.length === 0) return { reply: NO_SLOTS };
-      const index = shard.indexNamed(this.options.index);
-      if ("type" in index) return { reply: index };
-      // A build can take long, so it is awaited without a permit. An error in a short query is reported before that.
-      if (index.isBuilding) {
-        if (this.#argumentBytes <= SHORT_QUERY_BYTES) this.#compile(index);
-        yield* this.#awaitView(index, releaseAll);
-      }
+      const defined = shard.indexNamed(this.options.index);
+      if ("type" in defined) return { reply: defined };
+      const index = this.#chooseIndex(defined);
+      this.#index = index;
+      if (index.isBuilding) yield* this.#awaitBuild({ defined, index });
       this.#awaitsExpiry = false;
-      const outcome = yield* shard.node.indexing.searches.run(this.#attempt(index, attempts >= UNPAUSED_ATTEMPTS));
+      const outcome = yield* this.admission.run(index.shortSearches, () => this.#attempt({ defined, index }));
       if (outcome !== undefined) return outcome;
       if (this.#awaitsExpiry) {
+        this.admission.leave();
         for (let left = EXPIRY_WAIT_TICKS; left > 0; left -= 1) yield (resume) => shard.nextTick(resume);
         continue;
       }
       coverageProbe("index: search restarts");
       shard.node.indexing.restarts += 1;
-      if (!index.isStopped && shard.indexNamed(this.options.index) === index) attempts += 1;
+      if (!index.isStopped && shard.indexNamed(this.options.index) === defined) attempts += 1;
     }
     return { reply: KEPT_CHANGING };
+  }
+
+  /** The index from before FT.ALTER serves the searches that cannot see an added field. */
+  #chooseIndex(defined: LocalIndex): LocalIndex {
+    const old = this.#shard.predecessorOf(defined);
+    if (old === undefined) return defined;
+    const compiled = this.#compile(defined);
+    const plan = planHits(compiled, this.options, this.#request);
+    if (needsFieldsFrom(old.schema.fields.length, defined.schema, compiled, plan, this.#request)) return defined;
+    coverageProbe("index: search uses the index from before FT.ALTER");
+    return old;
+  }
+
+  /** A build can take long, so it is awaited without a permit. An error in a short query is reported before that. */
+  *#awaitBuild(indexes: Indexes): Work {
+    const held: Held = {};
+    this.admission.leave();
+    if (this.#argumentBytes <= SHORT_QUERY_BYTES) this.#compile(indexes.defined);
+    try {
+      yield* this.#awaitView(indexes, held);
+    } finally {
+      release(held);
+    }
   }
 
   #compile({ schema }: LocalIndex): CompiledSearch {
@@ -167,44 +199,41 @@ export class ShardSearch implements SearchMemory {
   }
 
   /** Returns undefined if the search must begin again. */
-  *#attempt(index: LocalIndex, pauses: boolean): Work<SearchOutcome | undefined> {
-    const shard = this.#shard;
-    const held: { segments: readonly ListedSegment[] } = { segments: [] };
+  *#attempt(indexes: Indexes): Work<SearchOutcome | undefined> {
+    const { admission } = this;
+    const held: Held = {};
     try {
-      this.reserve(COMPILED_BYTES_FACTOR * this.#argumentBytes);
-      const compiled = this.#compile(index);
+      admission.reserve(COMPILED_BYTES_FACTOR * this.#argumentBytes);
+      const compiled = this.#compile(indexes.defined);
       yield COMPILING_COST_FACTOR * this.#argumentBytes;
-      while (pauses && !shard.pause.join(this)) yield (resume) => shard.nextTick(resume);
-      const view = yield* this.#awaitView(index, (segments) => {
-        held.segments = segments;
-      });
-      return view && (yield* this.#searchIn(index, compiled, view));
+      const view = yield* this.#awaitView(indexes, held);
+      return view && (yield* this.#searchIn(indexes, compiled, view));
     } catch (error) {
-      if (!(error instanceof CorruptSegment)) throw error;
-      index.reportError(error);
+      if (error instanceof CorruptSegment) indexes.index.reportError(error);
+      else if (!(error instanceof LostPage)) throw error;
       return undefined;
     } finally {
-      shard.pause.leave(this);
-      releaseAll(held.segments);
-      this.release(this.#bytes - this.#argumentBytes - (this.#earlier?.bytes ?? 0));
+      release(held);
+      admission.release(admission.bytes - this.#argumentBytes);
     }
   }
 
-  /** `hold` gets a reference to the segments. The result is undefined if the name no longer means this index. */
-  *#awaitView(index: LocalIndex, hold: (segments: readonly ListedSegment[]) => void): Work<View | undefined> {
+  /** The result is undefined if the name no longer means the defined index. */
+  *#awaitView({ defined, index }: Indexes, held: Held): Work<View | undefined> {
     if (index.isStopped) return undefined;
     const shard = this.#shard;
-    const state: { moment?: Moment; view?: View; isAnswered?: true; resume?: () => void } = {};
+    const state: { isAnswered?: true; resume?: () => void } = {};
     const request: ViewRequest = {
       onCut: () => {
-        if (shard.indexNamed(this.options.index) === index) state.moment = shard.source.momentAt(this.#clockMs);
+        if (shard.indexNamed(this.options.index) !== defined) return;
+        held.moment = shard.source.momentAt(this.#clockMs);
+        held.oldRows = shard.oldRows.open();
       },
       onView: (segments) => {
         state.isAnswered = true;
-        if (segments !== undefined && state.moment !== undefined) {
+        if (segments !== undefined) {
           retainAll(segments);
-          hold(segments);
-          state.view = { moment: state.moment, segments };
+          held.segments = segments;
         }
         state.resume?.();
       },
@@ -216,56 +245,57 @@ export class ShardSearch implements SearchMemory {
           state.resume = resume;
         };
       }
-      return state.view;
+      const { moment, oldRows, segments } = held;
+      return moment && oldRows && segments && { moment, oldRows, segments };
     } finally {
       if (state.isAnswered === undefined) index.withdraw(request);
     }
   }
 
-  *#searchIn(index: LocalIndex, compiled: CompiledSearch, { moment, segments }: View): Work<SearchOutcome | undefined> {
+  *#searchIn({ defined, index }: Indexes, compiled: CompiledSearch, view: View): Work<SearchOutcome | undefined> {
+    const { moment, segments } = view;
     if (moment.slots.owned.length === 0) return { reply: NO_SLOTS };
     if (moment.isBlockedByLock) return { reply: NO_SLOTS, isBlockedByLock: true };
-    const { schema, options, schemaChecksum } = index;
+    const { schema, schemaChecksum } = defined;
+    const { options } = index;
     const slots = moment.slots.foreign.length === 0 ? undefined : ownedSlotsOf(moment);
     const { query, nearest, scoring } = compiled;
-    const states =
-      schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, query, moment, segments, slots) : segments;
+    const states = schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, query, view, slots) : segments;
     if (states === undefined) return undefined;
+    if (!this.options.hasContent) view.oldRows.release();
     const { sentValues, needsSorting, ...plan } = planHits(compiled, this.options, this.#request);
-    const wanted = { ...plan, query, nearest, scoring, slots, expiry: moment.expiry, memory: this };
+    const wanted = { ...plan, query, nearest, scoring, slots, expiry: moment.expiry, memory: this.admission };
     const { tagsOf, needsAll, contentFrom, contentTo } = this.#request;
     const { total, hits } = yield* tagsOf === undefined
       ? (needsAll === true && !this.options.hasContent ? searchAll : search)(states, wanted, options)
-      : tagValues(tagsOf, index, states, wanted);
+      : tagValues(tagsOf, { schema, options }, states, wanted);
     const [from, to] = needsSorting ? [0, hits.length] : [contentFrom, Math.min(contentTo, hits.length)];
     const length = this.options.hasContent ? to - from : 0;
     const page = Array.from({ length }, (_, at) => hits.at(from + at) as Hit);
-    const contents = yield* this.#contentsOf(index, compiled, moment, page, sentValues);
+    const contents = yield* this.#contentsOf(index, compiled, view, page, sentValues);
     if (contents === undefined) return undefined;
+    view.oldRows.release();
     const summary = { total, nearestCount: nearest?.count, needsSorting, schemaChecksum, prefixes: schema.prefixes };
     const reply = yield* encodeResultInSteps({ ...summary, slots: moment.slots.owned, hits, contents }, sentValues);
     return { reply, awaitsLogTime: moment.awaitsLogTime, isBlockedByLock: moment.isBlockedByLock };
   }
 
-  /** Returns undefined if a hit has changed since the view. The next attempt then reads only what this one lacks. */
+  /** Returns the fields of each hit, or undefined if those of one have been lost. */
   *#contentsOf(
     index: LocalIndex,
     compiled: CompiledSearch,
-    moment: Moment,
+    view: View,
     hits: readonly Hit[],
     distancesFrom: number,
   ): Work<Reply[] | undefined> {
-    const contents = new PageContents(hits, index, moment.slots);
-    yield* contents.takeFrom(this.#earlier);
-    const { unread } = contents;
-    const isCurrent = yield* this.#readHits(index, moment, unread, compiled.hashFields, (document, at, row) => {
-      const distances = (unread[at]?.values?.slice(distancesFrom) ?? []) as (number | undefined)[];
-      this.reserve(contents.set(at, compiled.project(document, distances), fieldExpiryOf(row) === 0));
+    const contents: Reply[] = [];
+    const isWhole = yield* this.#readHits(index, view, hits, compiled.hashFields, (document, at) => {
+      const distances = (hits[at]?.values?.slice(distancesFrom) ?? []) as (number | undefined)[];
+      const items = compiled.project(document, distances);
+      this.admission.reserve(items.reduce((sum, { length }) => sum + length + REPLY_OBJECT_BYTES, 0));
+      contents[at] = array(items.map(bulk));
     });
-    if (isCurrent) return contents.replies;
-    // The contents that were taken over stay reserved. The others of the earlier attempt are released with this one.
-    this.#earlier = contents;
-    return undefined;
+    return isWhole ? contents : undefined;
   }
 
   /**
@@ -275,67 +305,83 @@ export class ShardSearch implements SearchMemory {
   *#withCurrentHashes(
     index: LocalIndex,
     query: Query,
-    moment: Moment,
-    segments: readonly SegmentState[],
+    view: View,
     slots: Uint8Array | undefined,
   ): Work<readonly SegmentState[] | undefined> {
+    const { moment, segments } = view;
+    const memory = this.admission;
     const states: SegmentState[] = [];
     const hits: Hit[] = [];
     for (const state of segments) {
       const { segment, dead } = state;
       let expired = yield* withExpiredFields(state, moment.expiry.cutoffMs);
       if (expired.length > 0)
-        expired = yield* matchingAmong(state, expired, upperBoundOf(query, index.schema), index.options, this);
+        expired = yield* matchingAmong(state, expired, upperBoundOf(query, index.schema), index.options, memory);
       this.#awaitsExpiry = hits.length + expired.length > this.#shard.node.indexing.limits.expiredHashesMax;
       if (this.#awaitsExpiry) return undefined;
       states.push(expired.length === 0 ? state : { segment, dead: dead.with(expired) });
       if (expired.length === 0) continue;
-      this.reserve(512 * expired.length);
+      memory.reserve(512 * expired.length);
       for (const hit of yield* hitsOf(segment, expired)) if (slots?.[slotOfKey(hit.key)] !== 0) hits.push(hit);
     }
     if (hits.length === 0) return states;
     coverageProbe("index: search meets expired fields");
     const builder = new SegmentBuilder(index.options);
     const extractor = new Extractor(index.schema, this.#shard.node.indexing.stemmers);
-    const isCurrent = yield* this.#readHits(index, moment, hits, extractor.hashFields, (document, at, row) => {
+    const isWhole = yield* this.#readHits(index, view, hits, extractor.hashFields, (document, at, row) => {
       const { key, version } = hits[at] as Hit;
       const { bytes } = builder;
       if (document.type === "hash" && document.isEmpty === true) return;
       builder.beginKey(key, hashOf(index.options.seed, key, 0, key.length), false);
       if (extractor.extract(document, builder) === undefined)
         builder.endDocument({ slot: slotOfKey(key), version, expiresAtMs: ttlOf(row), fieldExpiryMs: 0 });
-      this.reserve(2 * (builder.bytes - bytes));
+      memory.reserve(2 * (builder.bytes - bytes));
     });
-    if (!isCurrent) return undefined;
+    if (!isWhole) return undefined;
     const blocks = new MemoryBlocks();
     const header = yield* builder.build(blocks);
     return header.documents === 0 ? states : [...states, { segment: new Segment(header, blocks), dead: DeadSet.EMPTY }];
   }
 
-  /** Passes the hits' values to `use`. Returns false if some have changed since the view, which are left out. */
+  /**
+   * Passes the values that the hits had in the view to `use`. Returns false if some have been lost. It still reads the
+   * others, so that they are in memory if they change during the next attempt.
+   */
   *#readHits(
     index: LocalIndex,
-    moment: Moment,
+    { moment, oldRows }: View,
     hits: readonly Hit[],
     hashFields: readonly Uint8Array[] | undefined,
     use: (document: Document, at: number, row: Row) => void,
   ): Work<boolean> {
     const { source } = this.#shard;
-    const state = { isCurrent: true };
+    const state = { isWhole: true };
     yield* readDocuments(this.#shard, hits.length, (at) => {
       const { key, version } = hits[at] as Hit;
       const slot = slotOfKey(key);
       // A cleared or swapped database stops the index. The cleanup after a move deletes pages before their head row.
       const isOwned = !index.isStopped && !source.ownership.excludes(slot);
-      const row = isOwned ? source.rowOfType(slot, key, index.schema.keyType, true) : null;
+      // For the same reason, an old row may lack its pages after any move.
+      const old = source.ownership.report === moment.slots ? oldRows.row(key) : undefined;
+      const row = isOwned ? (old ?? source.rowOfType(slot, key, index.schema.keyType, true)) : null;
       if (row === undefined) return MISSED;
-      state.isCurrent &&= row?.version === version;
+      state.isWhole &&= row?.version === version;
       if (row?.version !== version) return 1_024;
-      const outcome = source.read(slot, key, row, hashFields, moment.expiry, (document) => use(document, at, row));
+      if (row === old) coverageProbe("index: search reads an old row");
+      const pages = row === old ? oldRows.pages : undefined;
+      const outcome = source.read(
+        slot,
+        key,
+        row,
+        hashFields,
+        moment.expiry,
+        (document) => use(document, at, row),
+        pages,
+      );
       if (outcome.kind === "failed") throw new SearchError(`${outcome.error.kind} ${outcome.error.text}`);
       return outcome.kind === "missed" ? MISSED : 2_048 + row.payload.length + source.workBytes;
     });
-    return state.isCurrent;
+    return state.isWhole;
   }
 }
 

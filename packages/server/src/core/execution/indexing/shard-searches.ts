@@ -9,7 +9,7 @@ import {
   type SearchRequest,
 } from "../state-machine/index.ts";
 import { type SearchedShard, type SearchOutcome, ShardSearch } from "./shard-search.ts";
-import { Task } from "./task.ts";
+import { Task, type TimeShare } from "./task.ts";
 
 /** A search is abandoned when no poll has waited for it for this long. */
 const ABANDONED_MS = 3_000;
@@ -17,8 +17,10 @@ const SEARCHES_MAX = 10_000;
 
 const TOO_MANY_SEARCHES = noEffectError("TRYAGAIN", `The shard is running ${SEARCHES_MAX} searches`);
 
-interface Polled {
-  indexName: string;
+const NOT_BUILDING = { isBuilding: false, indexedShare: 1 };
+
+interface Polled extends TimeShare {
+  search?: ShardSearch;
   task?: Task;
   /** The poll that waits, if any, and when it arrived or the last one ended. */
   done: ((outcome: SearchOutcome) => void) | undefined;
@@ -49,20 +51,21 @@ export class ShardSearches {
       return this.#deliver(id, known, known.outcome);
     }
     if (this.#searches.size >= SEARCHES_MAX) return done({ reply: TOO_MANY_SEARCHES });
-    const polled: Polled = { indexName: "", done, sinceMs };
+    const polled: Polled = { done, sinceMs, client: undefined, fullSlices: 0 };
     // The arguments may be views of a buffer that is reused once the first poll has its reply.
     const work = this.#run(polled, request, args.map(smallCopy), clockMs);
     const replyTo = (error: unknown): Reply =>
       error instanceof SearchError
         ? searchError(error.message)
         : node.exceptions.contain(error, "read", "ft.search", keyspace.group);
-    polled.task = new Task(node, work, (error) => this.#deliver(id, polled, { reply: replyTo(error) }));
+    const onError = (error: unknown): void => this.#deliver(id, polled, { reply: replyTo(error) });
+    polled.task = new Task(node, work, onError, polled);
     this.#searches.set(id, polled);
   }
 
   *#run(polled: Polled, request: SearchRequest, args: readonly Uint8Array[], clockMs: number): Work {
-    const search = new ShardSearch(this.#shard, request, args, clockMs);
-    polled.indexName = search.options.index;
+    const search = new ShardSearch(this.#shard, request, args, clockMs, polled);
+    polled.search = search;
     this.#deliver(request.id, polled, yield* search.run());
   }
 
@@ -77,17 +80,16 @@ export class ShardSearches {
   #reportProgress(polled: Polled): void {
     const { done } = polled;
     if (done === undefined) return;
-    const index = this.#shard.indexNamed(polled.indexName);
-    const isBuilding = !("type" in index) && index.isBuilding;
     polled.done = undefined;
     polled.sinceMs = this.#shard.node.env.monotonicMs();
-    done({ reply: encodeSearchProgress({ isBuilding, indexedShare: isBuilding ? index.indexedShare : 1 }) });
+    done({ reply: encodeSearchProgress(polled.search?.progress ?? NOT_BUILDING) });
   }
 
   tick(nowMs: number): void {
     if (this.#searches.size === 0) return;
     // A reply can lead to the next poll at once.
     for (const [id, polled] of Array.from(this.#searches)) {
+      polled.search?.admission.tick(nowMs);
       if (polled.done !== undefined) {
         if (nowMs - polled.sinceMs >= SEARCH_POLL_MS) this.#reportProgress(polled);
       } else if (nowMs - polled.sinceMs >= ABANDONED_MS) {

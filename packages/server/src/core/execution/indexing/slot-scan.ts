@@ -1,23 +1,17 @@
 import { latin1Bytes, type Slot, type SlotRange } from "../../base/index.ts";
 import type { Schema } from "../../search/index.ts";
 import { hashOf, type Work } from "../../segments/index.ts";
-import type { KeyRange, Row, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
+import type { KeyCursor, Row, ScannedKey } from "../../storage/store/index.ts";
 import { hasPages, isOfType } from "../state-machine/index.ts";
 import type { Batch } from "./batch.ts";
 import type { DirtySlots } from "./dirty-slots.ts";
+import { PrefixSet } from "./prefix-set.ts";
 import { readDocuments } from "./read-documents.ts";
 import type { IndexedShard } from "./services.ts";
+import { compareCursors, type ScanRequest } from "./shared-scans.ts";
 
-/** The engine serves no other read during a step. */
-const STEP_VALUE_BYTES: number = 2 * 1024 * 1024;
-/** A slot with this share of a step's keys gets a step of its own, which reads only the keys with the prefix. */
-const LARGE_SLOT_SHARE: number = 1 / 8;
-
-function commonPrefixOf([first = "", ...others]: readonly string[]): string {
-  let length = 0;
-  while (length < first.length && others.every((other) => other[length] === first[length])) length += 1;
-  return first.slice(0, length);
-}
+/** The cost of testing a scanned key. */
+const KEY_COST = 64;
 
 export interface Scan {
   readonly shard: IndexedShard;
@@ -31,35 +25,39 @@ export interface Scan {
 /** Indexes the next keys of a run of purged slots. No mark may be read meanwhile, because it could be newer. */
 export function* scanStep(scan: Scan, run: SlotRange): Work {
   const { shard, schema, slots } = scan;
-  const { node, keyspace, source } = shard;
+  const { keyspace, source, scans } = shard;
   let end = run.from;
   while (end <= run.to && source.keysInSlot(end as Slot) === 0) end += 1;
   const after = slots.cursorIn(run.from as Slot);
   const database = keyspace.database(source.database);
   if (end > run.from || database === undefined) return slots.onScanned(run.from, end, undefined);
 
-  const { scanKeys } = node.indexing.limits;
-  const keyPrefix = commonPrefixOf(schema.prefixes);
-  const isBounded = keyPrefix !== "" && source.keysInSlot(after.slot) >= scanKeys * LARGE_SLOT_SHARE;
-  const toSlot = isBounded ? after.slot : (run.to as Slot);
-  const values = { withExpiries: true, withRows: true, valueBytesMax: STEP_VALUE_BYTES };
-  const range: KeyRange = { after, toSlot, keysMax: scanKeys, ...values, ...(isBounded && { keyPrefix }) };
-  const result: { scanned?: ScannedKeys } = {};
-  yield (resume) =>
-    node.store.scanKeys(database, range, (scanned) => {
-      // A dropped keyspace has no result, and its indexes are closed.
-      if (scanned === undefined) return;
-      result.scanned = scanned;
-      resume();
-    });
-  const { keys, complete, upTo } = result.scanned as ScannedKeys;
-  const wanted = keys.filter(
-    ({ key, row }) =>
-      row !== undefined && isOfType(row, schema.keyType) && schema.prefixes.some((prefix) => key.startsWith(prefix)),
-  );
+  const result: { keys: readonly ScannedKey[]; end: KeyCursor; resume?: () => void } = { keys: [], end: after };
+  const request: ScanRequest = {
+    build: slots,
+    database,
+    after,
+    toSlot: run.to as Slot,
+    prefixes: schema.prefixes,
+    done(keys, upTo) {
+      Object.assign(result, { keys, end: upTo });
+      result.resume?.();
+    },
+  };
+  try {
+    yield (resume) => {
+      result.resume = resume;
+      scans.request(request);
+    };
+  } finally {
+    scans.withdraw(request);
+  }
+  const { covers } = new PrefixSet(schema.prefixes);
+  const isOwn = (one: ScannedKey): boolean => one.slot <= run.to && covers(one.key) && compareCursors(one, after) > 0;
+  const wanted = result.keys.filter((one) => isOwn(one) && one.row !== undefined && isOfType(one.row, schema.keyType));
+  yield KEY_COST * result.keys.length;
   yield* readDocuments(shard, wanted.length, (at) => add(scan, wanted[at] as ScannedKey), scan.between);
-  if (complete) slots.onScanned(run.from, toSlot + 1, undefined);
-  else slots.onScanned(run.from, upTo.slot, upTo.key === undefined ? undefined : upTo);
+  slots.onScanned(run.from, result.end.slot, result.end.key === undefined ? undefined : result.end);
 }
 
 /** A scanned row saves a fetch, unless it came without its value, or has pages, which may have changed since. */

@@ -12,24 +12,34 @@ export interface TaskServices {
   readonly admission: Pick<AdmissionControl, "enqueue" | "limits" | "shortenIteration">;
 }
 
-/** Runs a coroutine in the time slices of admission control, where it counts as one client. */
+/** Says whose time a task uses, and learns how much. */
+export interface TimeShare {
+  /** Tasks with the same client get their time slices in turns, and together as much time as any other client. Without one, the task is its own. */
+  client: object | undefined;
+  /** The task counts the time slices that it has used up. */
+  fullSlices: number;
+}
+
+/** Runs a coroutine in the time slices of admission control. */
 export class Task implements ScheduledWork {
   readonly #services: TaskServices;
   readonly #onError: (error: unknown) => void;
+  readonly #share: TimeShare | undefined;
   /** It is undefined once the task has ended. */
   #work: Work | undefined;
   #isRunning = false;
 
   /** The work begins in a time slice. */
-  constructor(services: TaskServices, work: Work, onError: (error: unknown) => void) {
+  constructor(services: TaskServices, work: Work, onError: (error: unknown) => void, share?: TimeShare) {
     this.#services = services;
     this.#work = work;
     this.#onError = onError;
+    this.#share = share;
     this.#enqueue();
   }
 
-  get client(): this {
-    return this;
+  get client(): unknown {
+    return this.#share?.client ?? this;
   }
 
   get hasEnded(): boolean {
@@ -74,6 +84,7 @@ export class Task implements ScheduledWork {
       admission.shortenIteration(TIME_SLICE_MS);
       break;
     }
+    if (this.#share !== undefined) this.#share.fullSlices += 1;
     this.#enqueue();
   }
 

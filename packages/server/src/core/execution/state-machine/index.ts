@@ -204,9 +204,10 @@ export { readShardMessage, SHARD_MESSAGES_CODEC, writeShardMessage } from "./not
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { PageGarbage } from "./pages/page-garbage.ts";
 export { fillPageName, PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./pages/page-names.ts";
+export type { OldPages } from "./pages/shard-pages.ts";
 export { type CommandKeyspace, type PageBudget, ShardPages } from "./pages/shard-pages.ts";
 export * from "./reads/cluster-snapshot-format.ts";
-export { DocumentSource, hasPages, isOfType, type Moment, ttlOf } from "./reads/document-source.ts";
+export { DocumentSource, hasPages, isOfType, type Moment, ttlOf, valueIdOf } from "./reads/document-source.ts";
 export * from "./reads/search-reads.ts";
 export { decodeReply, encodeReply } from "./replies/reply.ts";
 export { piecesOf, ReplyAssembler } from "./replies/reply-pieces.ts";

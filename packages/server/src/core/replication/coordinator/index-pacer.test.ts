@@ -40,3 +40,9 @@ test("a build that outlasts many ranges halves them only once", () => {
   const buildsMs = [45_000, 35_000, 25_000, 15_000, 5_000, 100];
   expect(buildsMs.map((buildMs) => handOver(buildMs))).toEqual([64, 64, 64, 64, 64, 128]);
 });
+
+test("a range that has shrunk returns to its first size in a few quick builds", () => {
+  const handOver = handovers();
+  const buildsMs = [2_000, 2_000, 2_000, 2_000, 2_000, 2_000, 50, 50, 50];
+  expect(buildsMs.map((buildMs) => handOver(buildMs))).toEqual([64, 32, 16, 8, 4, 2, 16, 128, 256]);
+});

@@ -6,10 +6,12 @@ import type { TransferJob } from "./chunk-copier.ts";
 import type { Task } from "./tasks.ts";
 
 const POLL_MS = 50;
-/** The next range is twice as large after a build below the first time, and half as large after one above the second. */
+/** The next range is larger after a build below the first time, and half as large after one above the second. */
 const QUICK_BUILD_MS = 500;
 const SLOW_BUILD_MS = 1_500;
-/** A longer build has another cause, such as a new index, and must not stop the move. */
+/** After a very quick build, a range grows by at most this factor. */
+const GROWTH_MAX = 8;
+/** A longer build must not stop the move. A destination of release 0.8.0 also reports that of a new index. */
 const WAIT_MS_MAX = 10_000;
 
 /**
@@ -48,7 +50,14 @@ export class IndexPacer {
     if (buildMs >= WAIT_MS_MAX) this.#stillBuilding.add(job.to);
     if (wasBuilding) return;
     if (buildMs > SLOW_BUILD_MS) this.#rangeKeys.set(job.to, Math.ceil(keys / 2));
-    else if (buildMs < QUICK_BUILD_MS && isFull) this.#rangeKeys.set(job.to, 2 * keys);
+    else if (buildMs < QUICK_BUILD_MS && isFull) this.#rangeKeys.set(job.to, this.#grown(keys, buildMs));
+  }
+
+  /** A range returns quickly to the first size, but beyond that only doubles, because its next rows may be slower. */
+  #grown(keys: number, buildMs: number): number {
+    const { firstIndexedRangeKeys } = this.#services.deps.moveLimits ?? MOVE_LIMITS;
+    const factor = Math.min(GROWTH_MAX, Math.floor(SLOW_BUILD_MS / Math.max(1, buildMs) / 2));
+    return Math.max(2 * keys, Math.min(factor * keys, firstIndexedRangeKeys));
   }
 
   *#isBuilding({ to, range }: TransferJob): Task<boolean> {

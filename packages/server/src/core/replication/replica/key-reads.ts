@@ -155,7 +155,7 @@ export class KeyReads {
   #readIndex(spec: CommandSpec, args: readonly Uint8Array[], clockMs: number, done: Done): void {
     const { indexes } = this.#replica;
     if (indexes === undefined) return done(SLOT_NOT_SERVED, false);
-    if (spec === INDEX_STATE) return done(bulk(Uint8Array.of(INDEX_STATES.indexOf(indexes.state ?? "ready"))), false);
+    if (spec === INDEX_STATE) return done(bulk(Uint8Array.of(INDEX_STATES.indexOf(indexes.stateForMoves))), false);
     if (spec === INDEX_STATUS) return done(indexes.statusReply(latin1(args[0] as Uint8Array)), false);
     indexes.searches.poll(args, clockMs, ({ reply, awaitsLogTime = false, isBlockedByLock }) =>
       done(reply, awaitsLogTime, isBlockedByLock),

@@ -17,16 +17,11 @@ import {
   type Reply,
   searchError,
 } from "../../execution/commands/index.ts";
+import { SEARCH_MS_MAX } from "../../execution/state-machine/index.ts";
 import { type IndexDefinition, SearchError } from "../../search/index.ts";
 import { RowsReply } from "./aggregate-reply.ts";
 import type { IndexCaller } from "./caller.ts";
-import {
-  BUILD_WAIT_MS,
-  ClusterSearch,
-  isNoSuchIndex,
-  SEARCH_MS_MAX,
-  type SearchDependencies,
-} from "./cluster-search.ts";
+import { BUILD_WAIT_MS, ClusterSearch, isNoSuchIndex, type SearchDependencies } from "./cluster-search.ts";
 import type { Cursors } from "./cursors.ts";
 import { findIndex } from "./definitions.ts";
 import { PipelineRun } from "./pipeline-run.ts";

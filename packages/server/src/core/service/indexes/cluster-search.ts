@@ -27,8 +27,6 @@ import { mergePage, type Page, type Window } from "./merge.ts";
 import { Round } from "./round.ts";
 import type { ReplyBuilder } from "./search-reply.ts";
 
-/** The timeout of a search that has no TIMEOUT, or TIMEOUT 0. */
-export const SEARCH_MS_MAX = 30_000;
 /** A search waits this long for shards that are building the index. */
 export const BUILD_WAIT_MS = 10_000;
 /** The pause before another round doubles up to this length. */

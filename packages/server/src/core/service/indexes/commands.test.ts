@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { latin1Bytes, requestLimitsAt } from "../../base/index.ts";
 import { indexCatalog, noEffectError, ONE } from "../../execution/commands/index.ts";
-import { CLEAR_KEYS, encodeSearchProgress } from "../../execution/state-machine/index.ts";
+import { CLEAR_KEYS, encodeSearchProgress, SEARCH } from "../../execution/state-machine/index.ts";
+import { parseSearchOptions } from "../../search/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
 import type { FakeClient, Shown } from "../connection/testing/fake-client.ts";
 import type { World } from "../connection/testing/world.ts";
@@ -199,7 +200,7 @@ test("a flush on the cluster port goes to the coordinator only if a shard has in
 });
 
 test("FT.INFO counts exactly, or else shows the build and the failures", () => {
-  const { client, shards } = indexedWorld(20, { shards: 2 });
+  const { client, shards, node } = indexedWorld(20, { shards: 2 });
   ask(client, "HELLO 3");
   shards.statuses.set(1, { documents: 7, bytes: 2 ** 19, failures: 2, lastFailure: "bad", lastFailedKey: "d:x" });
   expect(ask(client, "FT.INFO i")).toMatchObject({
@@ -210,7 +211,10 @@ test("FT.INFO counts exactly, or else shows the build and the failures", () => {
     hash_indexing_failures: 2,
     "Index Errors": { "indexing failures": 2, "last indexing error": "bad", "last indexing error key": "d:x" },
   });
-  shards.before = () => encodeSearchProgress({ isBuilding: true, indexedShare: 0.25 });
+  shards.before = () => {
+    node.nowMs += 500;
+    return encodeSearchProgress({ isBuilding: true, indexedShare: 0.25 });
+  };
   expect(ask(client, "FT.INFO i")).toMatchObject({ num_docs: 7, indexing: 1, percent_indexed: 0.25 });
   shards.statuses.set(2, { isBuilding: true, indexedShare: 0.5 });
   expect(ask(client, "FT.INFO i")).toMatchObject({ num_docs: 7, indexing: 1, percent_indexed: 0.75 });
@@ -345,3 +349,30 @@ test("a new field may have the name of an option that takes a value", () => {
   const attributes = (ask(client, "FT.INFO i") as Shown[])[7] as Shown[][];
   expect(attributes.map((attribute) => attribute[3])).toEqual(["n", "title", "weight", "s"]);
 });
+
+test("valkey-glide gets the arrays of RESP2, although it speaks RESP3", () => {
+  const { client, another } = indexedWorld(2);
+  const glide = another();
+  for (const line of ["HELLO 3", "CLIENT SETINFO LIB-NAME GlidePySync"]) ask(glide, line);
+  expect(ask(glide, "FT.SEARCH i *")).toEqual(ask(client, "FT.SEARCH i *"));
+  expect((ask(glide, "FT.INFO i") as Shown[]).slice(0, 4)).toEqual(["index_name", "i", "index_options", []]);
+});
+
+test.each([
+  [1, "*", [], 1],
+  [2, "*", [], 2],
+  [2, "*", ["DIALECT", "1"], 1],
+  [1, "*=>[KNN 3 @v $q]", ["PARAMS", "2", "q", "x"], 2],
+  [1, "*=>[KNN 3 @v $q]", ["DIALECT", "1"], 1],
+])(
+  "with the default dialect %i, the shards search for %s with %j in dialect %i",
+  (setting, query, options, dialect) => {
+    const { client, node } = indexedWorld(0, { manual: true });
+    expect(ask(client, `CONFIG SET search-default-dialect ${setting}`)).toBe("OK");
+    client.pipeline(["FT.SEARCH", "i", query, ...options]);
+    const dialects = node.waiting
+      .filter(({ spec }) => spec === SEARCH)
+      .map(({ args }) => parseSearchOptions(args.slice(1)).dialect);
+    expect(dialects).toEqual([dialect, dialect, dialect]);
+  },
+);

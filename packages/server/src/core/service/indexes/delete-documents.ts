@@ -7,10 +7,11 @@ import {
   type Outcome,
   type Reply,
 } from "../../execution/commands/index.ts";
+import { SEARCH_MS_MAX } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type Dispatcher, groupByShard } from "../dispatch/index.ts";
 import type { KeyspaceClient } from "../keyspace/index.ts";
-import { BUILD_WAIT_MS, SEARCH_MS_MAX, type SearchPlan } from "./cluster-search.ts";
+import { BUILD_WAIT_MS, type SearchPlan } from "./cluster-search.ts";
 
 /** A search lists this many keys in all shards together, and at least PAGE_KEYS_MIN in each. */
 const PAGE_KEYS = 32_768;

@@ -18,6 +18,7 @@ import {
   searchCommands,
   searchError,
 } from "../../execution/commands/index.ts";
+import { SEARCH_MS_MAX } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { NAME_BYTES_MAX, parseDefinition, parseSearchOptions } from "../../search/index.ts";
 import type { Dispatcher, ShardCommand } from "../dispatch/index.ts";
@@ -28,7 +29,6 @@ import {
   BUILD_WAIT_MS,
   ClusterSearch,
   isNoSuchIndex,
-  SEARCH_MS_MAX,
   type SearchCompletion,
   type SearchDependencies,
   type SearchPlan,

@@ -11,11 +11,17 @@ import {
   type StoredIndex,
   searchError,
 } from "../../execution/commands/index.ts";
-import { INDEX_STATUS, INDEX_STATUS_CODEC, type IndexStatus } from "../../execution/state-machine/index.ts";
+import {
+  INDEX_STATUS,
+  INDEX_STATUS_CODEC,
+  type IndexCounts,
+  type IndexStatus,
+  SEARCH_MS_MAX,
+} from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { oneSlotPerShard, sendToShards, slotsInScope } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
-import { isNoSuchIndex, SEARCH_MS_MAX, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
+import { isNoSuchIndex, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
 import { withoutMaps } from "./conventions.ts";
 import { CURSORS_MAX, type CursorCounts } from "./cursors.ts";
 import { definitionFields, double, type InfoField, stopWordFields, text } from "./info-definition.ts";
@@ -24,6 +30,10 @@ export const UNKNOWN_INDEX: ErrorReply = searchError("Unknown index name");
 
 const ALL_LEADERS = { redirect: false, allowStale: false };
 const MIB = 1024 * 1024;
+/** FT.INFO waits this long for a rebuild, in order to count exactly. That outlasts the build after a move of slots. */
+const REBUILD_WAIT_MS = 2_000;
+
+type Status = IndexStatus & IndexCounts;
 
 /** Redis' statistics of structures that sherd does not have. Clients expect the fields, which are always 0. */
 const zeros = (zero: Reply, names: string): InfoField[] => names.split(/\s+/).map((name) => [name, zero]);
@@ -60,7 +70,7 @@ interface Report {
   readonly indexedShare: number | undefined;
 }
 
-const sumOf = (statuses: readonly IndexStatus[], valueOf: (status: IndexStatus) => number): number =>
+const sumOf = (statuses: readonly Status[], valueOf: (status: Status) => number): number =>
   statuses.reduce((sum, status) => sum + valueOf(status), 0);
 
 /** node-redis 4 reads the fields up to the stop words by position, so new ones must come after those. */
@@ -96,10 +106,10 @@ function infoReply(index: StoredIndex, { statuses, documents, indexedShare, curs
 }
 
 /** Asks the leaders. A shard whose slots have moved away meanwhile need not answer. */
-function collectStatuses(node: NodeApi, name: Uint8Array, done: (result: IndexStatus[] | ErrorReply) => void): void {
+function collectStatuses(node: NodeApi, name: Uint8Array, done: (result: Status[] | ErrorReply) => void): void {
   const shards = oneSlotPerShard(slotsInScope(ALL_LEADERS, node));
   sendToShards(ALL_LEADERS, node, INDEX_STATUS, [name], shards, (replies) => {
-    const statuses: IndexStatus[] = [];
+    const statuses: Status[] = [];
     for (const { group } of node.map.shards) {
       const reply = replies.get(group);
       if (reply?.type === "bulk") statuses.push(INDEX_STATUS_CODEC.decode(reply.bytes));
@@ -117,23 +127,30 @@ export function collectInfo(
   done: (reply: Reply) => void,
 ): void {
   const name = latin1Bytes(index.name);
-  collectStatuses(node, name, (statuses) => {
-    if ("type" in statuses) return done(statuses);
-    const estimate = sumOf(statuses, ({ documents }) => documents);
-    const finish = (documents: number, indexedShare?: number): void => {
-      // The index may have been replaced since its definition was read, so the failed keys need their own check.
-      const keys = statuses.filter(({ lastFailure }) => lastFailure !== "").map(({ lastFailedKey }) => lastFailedKey);
-      done(checkPrefixes(keys, false) ?? infoReply(index, { statuses, documents, indexedShare, cursors }, resp));
-    };
-    if (statuses.some(({ isBuilding }) => isBuilding))
-      return finish(estimate, sumOf(statuses, (one) => (one.isBuilding ? one.indexedShare : 1)) / statuses.length);
-    if (statuses.some(({ error }) => error !== "")) return finish(estimate);
+  const withStatuses = (use: (statuses: readonly Status[]) => void): void =>
+    collectStatuses(node, name, (statuses) => ("type" in statuses ? done(statuses) : use(statuses)));
+  const finish = (statuses: readonly Status[], counted: number | undefined, indexedShare = shareOf(statuses)): void => {
+    const documents = counted ?? sumOf(statuses, (one) => one.expectedDocuments ?? one.documents);
+    // The index may have been replaced since its definition was read, so the failed keys need their own check.
+    const keys = statuses.filter(({ lastFailure }) => lastFailure !== "").map(({ lastFailedKey }) => lastFailedKey);
+    done(checkPrefixes(keys, false) ?? infoReply(index, { statuses, documents, indexedShare, cursors }, resp));
+  };
+  withStatuses((statuses) => {
+    if (statuses.some(({ isBuilding, isFirstBuild = true, error }) => (isBuilding && isFirstBuild) || error !== ""))
+      return finish(statuses, undefined);
+    // After FT.ALTER, the old index answers this search.
     search(countPlan(name), (reply, indexedShare) => {
-      if (reply.type === "integer") finish(Number(reply.value));
-      else if (indexedShare !== undefined) finish(estimate, indexedShare);
-      else done(isNoSuchIndex(reply) ? UNKNOWN_INDEX : reply);
+      if (reply.type === "integer") finish(statuses, Number(reply.value));
+      else if (indexedShare === undefined) done(isNoSuchIndex(reply) ? UNKNOWN_INDEX : reply);
+      else withStatuses((later) => finish(later, undefined, shareOf(later) ?? indexedShare));
     });
   });
+}
+
+/** Returns undefined unless a shard is building the index. */
+function shareOf(statuses: readonly Status[]): number | undefined {
+  if (!statuses.some(({ isBuilding }) => isBuilding)) return undefined;
+  return sumOf(statuses, (one) => (one.isBuilding ? one.indexedShare : 1)) / statuses.length;
 }
 
 const countPlan = (name: Uint8Array): SearchPlan => ({
@@ -143,6 +160,6 @@ const countPlan = (name: Uint8Array): SearchPlan => ({
   isDescending: false,
   hasContent: false,
   timeoutMs: SEARCH_MS_MAX,
-  buildWaitMs: 0,
+  buildWaitMs: REBUILD_WAIT_MS,
   newReply: (total) => ({ add: () => undefined, finish: () => integer(total) }),
 });

@@ -1,7 +1,8 @@
 import { bytesEqual, latin1, latin1Bytes } from "../../base/index.ts";
 import { bulk, searchError } from "../../execution/commands/index.ts";
+import { SEARCH_MS_MAX } from "../../execution/state-machine/index.ts";
 import { NAME_BYTES_MAX, RESULTS_MAX, TOO_MANY_TAGS } from "../../search/index.ts";
-import { BUILD_WAIT_MS, SEARCH_MS_MAX, type SearchPlan } from "./cluster-search.ts";
+import { BUILD_WAIT_MS, type SearchPlan } from "./cluster-search.ts";
 import { Items, type ReplyBuilder } from "./search-reply.ts";
 
 /** The tags arrive in order, each once from every shard that has it. */

@@ -160,6 +160,7 @@ export class KeyScanner {
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_HEADER_LENGTH) > 0) return;
       if (range.keyPrefix !== undefined && !keyAt(block, at).startsWith(range.keyPrefix)) return;
+      if (range.accepts?.(keyAt(block, at)) === false) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
       const row = range.withRows === true && expiresAtMs !== undefined ? copyRowAt(block, at) : undefined;
       if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs, row }) > keysMax * 2)
@@ -189,7 +190,7 @@ export class KeyScanner {
     for (const [key, value] of rows) {
       const name = nameOf(key);
       takeUpTo(name);
-      if (newer[next - 1]?.name === name) continue;
+      if (newer[next - 1]?.name === name || request.range.accepts?.(name.slice(NAME_HEADER_LENGTH)) === false) continue;
       const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
       if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
       keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0, request.range.withRows === true ? row : undefined));

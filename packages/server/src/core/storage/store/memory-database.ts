@@ -139,6 +139,14 @@ export class MemoryDatabase implements Database {
     return this.#rows.row(address);
   }
 
+  /** See `Keyspace.cachedRow`. */
+  peek(slot: Slot, key: Uint8Array): Row | null | undefined {
+    this.#rows.currentKey.set(key);
+    const address = this.#rows.find(this.#keyIndex, slot);
+    if (address <= 0) return address === ABSENT ? null : undefined;
+    return this.#rows.row(address);
+  }
+
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const address = this.#find(slot, key);
     if (address <= 0) return address === ABSENT ? null : undefined;

@@ -125,6 +125,16 @@ export class MemoryKeyspace implements Keyspace {
     return database.page(hashSlotOf(slot), name, isShared);
   }
 
+  cachedRow(slot: Slot, key: Uint8Array): Row | null | undefined {
+    const database = this.databases.forRead(slot);
+    return database === undefined ? null : database.peek(hashSlotOf(slot), key);
+  }
+
+  cachedPage(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
+    const database = this.databases.forRead(slot);
+    return database === undefined ? null : database.page(hashSlotOf(slot), name, false);
+  }
+
   allowBlockingReads(policy: BlockingReadPolicy | undefined): void {
     this.#blockingReads = policy;
   }
@@ -208,20 +218,21 @@ export class MemoryKeyspace implements Keyspace {
     // Active expiry finds only flushed keys, so a flush is due when the earliest unflushed key expires.
     this.flushState.noteExpiry(row.expiresAtMs);
     this.observer?.changed(slot, key, false);
-    this.keyObserver?.changed(slot, key);
+    this.keyObserver?.changed(slot, key, row);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, row);
   }
 
   delete(slot: Slot, key: Uint8Array): void {
     this.#beginWrite();
     this.observer?.changed(slot, key, false);
-    this.keyObserver?.changed(slot, key);
+    this.keyObserver?.changed(slot, key, null);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, null);
   }
 
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
     this.#beginWrite();
     this.observer?.changed(slot, name, true);
+    this.keyObserver?.pageChanged(slot, name);
     this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
   }
 
@@ -236,7 +247,7 @@ export class MemoryKeyspace implements Keyspace {
     if (database === undefined) return undefined;
     this.#beginWrite();
     this.observer?.changed(slot, key, false);
-    this.keyObserver?.changed(slot, key);
+    this.keyObserver?.changed(slot, key, undefined);
     return database.editRowInPlace(hashSlotOf(slot), key, length, version, address);
   }
 
@@ -245,6 +256,7 @@ export class MemoryKeyspace implements Keyspace {
     if (database === undefined) return undefined;
     this.#beginWrite();
     this.observer?.changed(slot, name, true);
+    this.keyObserver?.pageChanged(slot, name);
     return database.editPageInPlace(hashSlotOf(slot), name, length, address);
   }
 

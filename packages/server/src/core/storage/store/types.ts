@@ -69,6 +69,8 @@ export interface KeyRange {
   readonly passesTombstones?: boolean;
   /** Scans only the keys that start with this. The range must be one slot. */
   readonly keyPrefix?: string;
+  /** The result leaves out the other keys, whose rows are not decoded. They still count toward the limits. */
+  readonly accepts?: (key: string) => boolean;
   /** Scans the names of pages instead of keys. */
   readonly ofPages?: boolean;
   /**
@@ -155,8 +157,13 @@ export interface RowObserver {
 
 /** Learns which keys of a keyspace are about to change. A change of a value's pages always changes its head row too. */
 export interface KeyObserver {
-  /** `key` is valid only during the call. The observer may call `Keyspace.expiryOf` for it. */
-  changed(slot: Slot, key: Uint8Array): void;
+  /**
+   * `key` is valid only during the call. The observer may call `Keyspace.expiryOf`, `kindOf` and `cachedRow` for it.
+   * `row` is the new row, null for a deletion, and undefined for an edit in place.
+   */
+  changed(slot: Slot, key: Uint8Array, row: Row | null | undefined): void;
+  /** The observer may call `Keyspace.cachedPage` for the page, which has not changed yet. */
+  pageChanged(slot: Slot, name: Uint8Array): void;
   cleared(database: number | undefined): void;
 }
 
@@ -229,6 +236,9 @@ export interface Keyspace {
    * key. `isShared` is as in `get`.
    */
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined;
+  /** These are like `get` and `page` without sharing, but they count no access, and never read from the engine. */
+  cachedRow(slot: Slot, key: Uint8Array): Row | null | undefined;
+  cachedPage(slot: Slot, name: Uint8Array): Uint8Array | null | undefined;
   /**
    * Lets a command such as HSET change a few bytes of a key's row without rewriting the row. The row must be in memory.
    * This sets its version, resizes its payload to `length` bytes, and returns the payload followed by any spare

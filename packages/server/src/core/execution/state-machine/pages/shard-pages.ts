@@ -64,6 +64,8 @@ export type CommandKeyspace = Pick<
   | "system"
 >;
 
+export type OldPages = (slot: Slot, name: Uint8Array) => Uint8Array | undefined;
+
 /** What `ShardPages` needs of the running command's context: it charges page reads, and records cache misses. */
 export interface PageBudget {
   /** Charges for reading a page. Returns false if the command has exceeded its limits. */
@@ -100,6 +102,8 @@ export class ShardPages implements CollectionPages {
   level3Paging: Paging = PAGING;
   /** Undefined on the coordinator, which sees all slots. */
   ownership: SlotOwnership | undefined;
+  /** It is set while a search reads an old version of a value. It returns the pages that have changed since. */
+  oldPages: OldPages | undefined;
   readonly borrowed: BorrowedRows;
   readonly garbage: PageGarbage;
   readonly #keyspace: CommandKeyspace;
@@ -238,7 +242,7 @@ export class ShardPages implements CollectionPages {
 
   /** Returns null if the page does not exist. Returns undefined, and records a cache miss, if it is not in memory. */
   #find(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
-    const bytes = this.#keyspace.page(slot, name, isShared);
+    const bytes = this.oldPages?.(slot, name) ?? this.#keyspace.page(slot, name, isShared);
     if (bytes === undefined) this.#budget.recordMissingPage({ slot, key: this.#budget.latin1(name), isPage: true });
     return bytes;
   }

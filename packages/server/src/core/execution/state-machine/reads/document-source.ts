@@ -18,6 +18,7 @@ import type { LevelState } from "../level-state.ts";
 import { COMMAND_LIMITS } from "../limits/command-limits.ts";
 import type { SlotReport } from "../moves/format.ts";
 import type { SlotOwnership } from "../moves/ownership.ts";
+import type { OldPages } from "../pages/shard-pages.ts";
 import { isTtl } from "../rows/placeholder-expiry.ts";
 
 interface State extends ShardState {
@@ -30,7 +31,8 @@ export const isOfType = ({ kind }: Pick<RowMetadata, "kind">, keyType: Schema["k
   kind === (keyType === "hash" ? RowKind.hash : RowKind.json);
 
 // These take the row of a hash or a JSON document, as the store has it.
-export const hasPages = ({ payload }: Row): boolean => idOf(payload) !== 0;
+export const valueIdOf = ({ payload }: Row): number => idOf(payload);
+export const hasPages = (row: Row): boolean => valueIdOf(row) !== 0;
 export const ttlOf = ({ expiresAtMs }: Row): number => (isTtl(expiresAtMs) ? expiresAtMs : 0);
 
 /** Says what has expired, and learns of each expiry on which a reply depends. */
@@ -135,7 +137,7 @@ export class DocumentSource {
 
   /**
    * Passes a row's value to `use`, which may be aborted by a cache miss. A hash has at least the `fields`, or all
-   * without that list. Without `expiry`, it has its expired fields too.
+   * without that list. Without `expiry`, it has its expired fields too. An outdated row needs its `oldPages`.
    */
   read<Result>(
     slot: Slot,
@@ -144,12 +146,14 @@ export class DocumentSource {
     fields: readonly Uint8Array[] | undefined,
     expiry: ExpiryRule | undefined,
     use: (document: Document) => Result,
+    oldPages?: OldPages,
   ): ReadOutcome<Result> {
     const { context, level } = this.#state;
     const storedSlot = withDatabaseNumber(this.database, slot);
     context.setClock(0, 0);
     context.level = LEVEL_NEWEST;
     context.begin(COMMAND_LIMITS, level.current);
+    context.pages.oldPages = oldPages;
     let outcome: ReadOutcome<Result> | undefined;
     try {
       const document: Document =
@@ -160,6 +164,8 @@ export class DocumentSource {
     } catch (error) {
       if (error instanceof ReplyError) outcome = { kind: "failed", error: error.reply as ErrorReply };
       else if (!(error instanceof CommandAborted)) throw error;
+    } finally {
+      context.pages.oldPages = undefined;
     }
     this.workBytes = context.usedWorkBytes;
     this.missingRows = context.missingRows;

@@ -18,11 +18,13 @@ const read = (name: string, opcode: number, arity = -2): CommandSpec =>
 export const SEARCH: CommandSpec = read("index.search", Opcode.search);
 /** Returns the `IndexStatus` of the index that the argument names, or nil if the shard has no such index. */
 export const INDEX_STATUS: CommandSpec = read("index.status", Opcode.indexStatus);
-/** Returns one byte: the position in INDEX_STATES of the worst state among the shard's indexes. */
+/** Returns one byte: the position in INDEX_STATES of the worst state among the indexes for which a move waits. */
 export const INDEX_STATE: CommandSpec = read("index.state", Opcode.indexState, 1);
 
 /** This is shorter than FORWARD_RETRY_MS, after which the sender would assume that the read was lost. */
 export const SEARCH_POLL_MS = 500;
+/** The timeout of a search that has no TIMEOUT, or TIMEOUT 0. */
+export const SEARCH_MS_MAX = 30_000;
 
 export interface SearchRequest {
   /** Identifies one attempt of one search in the cluster. A reused id could get an outdated result. */
@@ -205,13 +207,23 @@ export interface IndexStatus extends SearchProgress {
   readonly error: string;
 }
 
-export const INDEX_STATUS_CODEC: Codec<IndexStatus> = codec(
+/** What FT.INFO needs during a build. Release 0.8.0 does not send it. */
+export interface IndexCounts {
+  /** An estimate that is not too low because of a rebuild. */
+  readonly expectedDocuments?: number;
+  /** The build is the first for a new index, which takes long to count exactly, and has had no higher count. */
+  readonly isFirstBuild?: boolean;
+}
+
+export const INDEX_STATUS_CODEC: Codec<IndexStatus & IndexCounts> = codec(
   (out, status) => {
     writeText(out, status.name);
     writeFlag(out, status.isBuilding);
     out.f64(status.indexedShare);
     for (const count of [status.documents, status.bytes, status.segments, status.failures]) out.u64(count);
     for (const text of [status.lastFailedKey, status.lastFailure, status.error]) writeText(out, text);
+    out.u64(status.expectedDocuments ?? status.documents);
+    writeFlag(out, status.isFirstBuild ?? true);
   },
   (input) => ({
     name: readText(input),
@@ -224,5 +236,6 @@ export const INDEX_STATUS_CODEC: Codec<IndexStatus> = codec(
     lastFailedKey: readText(input),
     lastFailure: readText(input),
     error: readText(input),
+    ...(input.remaining > 0 && { expectedDocuments: input.u64(), isFirstBuild: readFlag(input) }),
   }),
 );
