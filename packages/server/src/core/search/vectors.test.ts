@@ -87,7 +87,8 @@ test.each([
   ["FLOAT32", json('{"v":[[1,2],[3,4]]}'), "not a finite number"],
   ["FLOAT32", json('{"v":[]}'), "Invalid vector length"],
   ["FLOAT32", json('{"v":[1,2,3]}'), "Invalid vector length"],
-  ["FLOAT32", json('{"v":"12345678"}'), "a VECTOR field cannot index a value of type string"],
+  ["FLOAT32", json('{"v":"12345678"}'), "a string must have numbers in brackets"],
+  ["FLOAT32", json('{"v":true}'), "a VECTOR field cannot index a value of type boolean"],
 ])("an invalid vector of %s omits its document (%#)", (type, document, reason) =>
   expect(vectorsOf(type, 2, document)).toContain(reason),
 );

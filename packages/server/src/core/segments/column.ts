@@ -118,10 +118,11 @@ export class Column {
   ): Work {
     for (let first = 0, cost = 0; first < parts.length; first += READ_BLOCKS_MAX) {
       const some = parts.length <= READ_BLOCKS_MAX ? parts : parts.slice(first, first + READ_BLOCKS_MAX);
-      const blocks = yield* this.#segment.blocks(some.map(({ block }) => block));
+      const blocks = yield* this.#segment.smallBlocks(some.map(({ block }) => block));
       for (let at = 0; at < some.length; at += 1) {
         const part = some[at] as ColumnPart;
-        const block = blocks[at] as Uint8Array;
+        const small = blocks[at] as Uint8Array;
+        const block = small.length > 0 ? small : yield* this.#segment.block(part.block);
         use(block, part);
         cost += PART_COST + itemCost * (part.to - part.from);
         if (byteCost > 0 && part.count > 0)

@@ -52,7 +52,7 @@ type Caching = "never" | "normal" | "scan";
 export interface BlockSource {
   /** Returns undefined if the block is not in memory. */
   cached(number: number): Uint8Array | undefined;
-  /** `done` gets undefined if a block is missing or corrupt. */
+  /** `done` gets undefined if a block is missing or corrupt. Among several blocks, a large one may be left empty. */
   read(numbers: readonly number[], caching: Caching, done: (blocks: readonly Uint8Array[] | undefined) => void): void;
 }
 
@@ -138,6 +138,15 @@ export class Segment {
   }
 
   *blocks(numbers: readonly number[]): Work<readonly Uint8Array[]> {
+    const blocks = yield* this.smallBlocks(numbers);
+    if (numbers.length === 1) return blocks;
+    for (const [at, { length }] of blocks.entries())
+      if (length === 0) blocks[at] = yield* this.block(numbers[at] as number);
+    return blocks;
+  }
+
+  /** A large block may be left empty. The caller then reads it alone, and need not hold several at once. */
+  *smallBlocks(numbers: readonly number[]): Work<Uint8Array[]> {
     const blocks = numbers.map((number) => this.#source.cached(number));
     if (!blocks.includes(undefined)) return blocks as Uint8Array[];
     const missing = numbers.filter((_, at) => blocks[at] === undefined);

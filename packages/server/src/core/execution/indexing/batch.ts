@@ -4,6 +4,7 @@ import { type DocumentRow, SegmentBuilder, type SegmentOptions, type Work } from
 import type { Row } from "../../storage/store/index.ts";
 import { type DocumentSource, fieldExpiryOf, hasPages, isOfType, ttlOf } from "../state-machine/index.ts";
 import { BLOCKED, MISSED, STEP_BYTES } from "./read-documents.ts";
+import type { TailBudget } from "./tail-budget.ts";
 
 /** The cost of a key besides its value. */
 const KEY_COST = 2_048;
@@ -11,6 +12,8 @@ const KEY_COST = 2_048;
 const ALWAYS_EXPIRED_MS = -1;
 /** The words of a text take about this many times its cost in memory, until the builder has counted them. */
 const UNFINISHED_FACTOR = 2;
+/** A document is large if it misses this many pages at once. */
+const LARGE_MISSES = 32;
 
 /** The documents that an index has omitted. */
 export interface Failures {
@@ -22,8 +25,9 @@ export interface Failures {
 export interface BatchOwner {
   /** See `IndexLimits`. */
   readonly directTextBytes: number;
-  /** Whether a value with pages may be read now, and that one has been. Only such a value can be large. */
-  mayReadPages(): boolean;
+  /** Only a value with pages can be large, so only those wait for this budget. */
+  readonly budget: TailBudget;
+  /** The batch may have grown much. */
   onPagesRead(): void;
   onFailure(key: Uint8Array, reason: string): void;
   /** The key's value could not be read yet, because its slot is on its way to or from another shard. */
@@ -38,6 +42,8 @@ export class Batch {
   readonly #extractor: Extractor;
   readonly #options: SegmentOptions;
   readonly #owner: BatchOwner;
+  /** Why the last call of `add` was BLOCKED, if it was. */
+  #awaited: "room" | "fetch" | undefined;
   #unfinished: { readonly key: Uint8Array; readonly document: DocumentRow; readonly bytes: number } | undefined;
 
   constructor(source: DocumentSource, schema: Schema, options: SegmentOptions, stemmers: Stemmers, owner: BatchOwner) {
@@ -71,10 +77,28 @@ export class Batch {
     if (row === undefined) return MISSED;
     if (row === null || !isOfType(row, this.#schema.keyType) || !hasPages(row))
       return this.#add(slot, key, hash, mayBeIndexed, row);
-    if (!this.#owner.mayReadPages()) return BLOCKED;
+    const { budget } = this.#owner;
+    this.#awaited = budget.hasRoomFor(this) ? undefined : "room";
+    if (this.#awaited !== undefined) return BLOCKED;
     const cost = this.#add(slot, key, hash, mayBeIndexed, row);
     this.#owner.onPagesRead();
-    return cost;
+    if (cost >= STEP_BYTES) this.endFetch();
+    if (cost !== MISSED || this.#source.missingRows.length < LARGE_MISSES || budget.beginFetch(this)) return cost;
+    this.#awaited = "fetch";
+    return BLOCKED;
+  }
+
+  /** Whether the last call of `add` was BLOCKED, and would be so again. */
+  get isBlocked(): boolean {
+    const { budget } = this.#owner;
+    if (this.#awaited === undefined) return false;
+    return !budget.hasRoomFor(this) || (this.#awaited === "fetch" && !budget.beginFetch(this));
+  }
+
+  /** Call this when no further `add` follows at once. */
+  endFetch(): void {
+    this.#awaited = undefined;
+    this.#owner.budget.endFetch(this);
   }
 
   #add(slot: Slot, key: Uint8Array, hash: number, mayBeIndexed: boolean, row: Row | null): number {

@@ -25,12 +25,11 @@ import { type ListedSegment, releaseAll, SegmentList } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
 import { scanStep } from "./slot-scan.ts";
 import { Task } from "./task.ts";
+import { type ViewRequest, ViewRequests } from "./view-requests.ts";
 
 /** Leaders propose no writes at this many times `dueMarks`, and no replica applies any at the second factor. */
 const SLOWING_MARKS_FACTOR = 4;
 const HOLDING_MARKS_FACTOR = 32;
-/** If new marks have arrived during this many rounds in a row while a search waits, applying pauses for the next. */
-const UNFINISHED_ROUNDS_MAX = 2;
 
 const MARKS_SHARES = 256;
 /** Further searches of one index wait before they begin, which leaves room for those of the other indexes. */
@@ -39,14 +38,6 @@ const SHORT_SEARCHES_MAX = 64;
 const TAIL_SHARE_FACTOR = 3;
 /** A scan waits while `SegmentList.backlog` is this high. */
 const SCAN_BACKLOG_MAX: number = 2 / 3;
-
-/** A search that waits for the index to be current. */
-export interface ViewRequest {
-  /** Called at the moment whose state the view will show. */
-  onCut(): void;
-  /** Called with the segments of that moment, or without any if the index has been closed. */
-  onView(segments: readonly ListedSegment[] | undefined): void;
-}
 
 /** How much of the marks and scans a set of documents reflects. */
 interface Coverage extends JournalPosition {
@@ -83,10 +74,7 @@ export class LocalIndex {
   #task: Task | undefined;
   /** Resumes the task, while it waits for the tail to be written. */
   #onProgress: (() => void) | undefined;
-  readonly #requests: Set<ViewRequest> = new Set();
-  /** The requests whose cut has been made, and whose commit is running. */
-  #cut: ViewRequest[] = [];
-  #unfinishedRounds = 0;
+  readonly #requests: ViewRequests;
   /** What the batch and the segments reflect; what the segments alone do; and what is on disk, or on its way there. */
   #read: Coverage;
   #committed: Coverage;
@@ -96,8 +84,6 @@ export class LocalIndex {
   #memoryBytes = 0;
   /** The former batch, during its commit. */
   #committing: SegmentBuilder | undefined;
-  /** Since when a search has paused applying. */
-  #pausedSinceMs: number | undefined;
   /** This index's part of `IndexResources.markBytes`. */
   #markBytes = 0;
   #tailSinceMs: number | undefined;
@@ -119,6 +105,7 @@ export class LocalIndex {
     this.schema = schema;
     this.root = root;
     this.#onError = onError;
+    this.#requests = new ViewRequests(shard);
     this.progress = new BuildProgress(source, this.#slots, typeof origin === "string" ? origin : "rebuild");
     this.schemaChecksum = node.env.checksum(latin1Bytes(schema.id));
     this.prefixes = schema.prefixes.map(latin1Bytes);
@@ -133,7 +120,7 @@ export class LocalIndex {
     );
     this.#batch = new Batch(source, schema, this.options, node.indexing.stemmers, {
       directTextBytes,
-      mayReadPages: () => !node.indexing.tailBudget.isFull,
+      budget: node.indexing.tailBudget,
       onPagesRead: () => this.#chargeTail(),
       onFailure: (key, lastReason) => {
         this.#failures = { count: this.#failures.count + 1, lastKey: latin1(key), lastReason };
@@ -178,7 +165,7 @@ export class LocalIndex {
   }
 
   get holdsApplying(): boolean {
-    if (this.#holdsForSearch) return true;
+    if (this.#requests.holdsApplying) return true;
     return this.#marks.size >= HOLDING_MARKS_FACTOR * this.#shard.node.indexing.limits.dueMarks;
   }
 
@@ -214,9 +201,9 @@ export class LocalIndex {
     this.#segments.stop();
     node.indexing.tails.delete(this);
     node.indexing.tailBudget.setExcess(this, 0);
+    this.#batch.endFetch();
     this.#countMarks(-this.#markBytes);
-    for (const request of [...this.#cut.splice(0), ...this.#requests]) request.onView(undefined);
-    this.#requests.clear();
+    this.#requests.close();
     releaseAll(this.#segments.all);
     node.store.indexes.dropRoot(keyspace, this.root);
   }
@@ -276,8 +263,7 @@ export class LocalIndex {
   }
 
   withdraw(request: ViewRequest): void {
-    this.#requests.delete(request);
-    this.#cut = this.#cut.filter((other) => other !== request);
+    this.#requests.withdraw(request);
   }
 
   reportError(error: unknown): void {
@@ -330,14 +316,13 @@ export class LocalIndex {
   /** Does the next step for the marks or the batch. Returns false if none is due. */
   *#advance(): Work<boolean> {
     const { dueMarks } = this.#shard.node.indexing.limits;
-    const isAwaited = this.#requests.size > 0 && !this.isBuilding;
-    if (!isAwaited) this.#endPause();
+    const isAwaited = this.#requests.awaitsCut && !this.isBuilding;
+    if (!isAwaited) this.#requests.endPause();
     if (isAwaited && this.#marks.size === 0) yield* this.#commitForSearches();
     else if (this.#isStoreDue && this.#segments.mayStore && !covers(this.#committed, this.#read)) yield* this.#commit();
     else if (this.#marks.weightOf(dueMarks) >= (isAwaited || this.#hasOldMarks ? 1 : dueMarks)) {
       yield* this.#readMarks();
-      if (isAwaited && this.#marks.size > 0) this.#unfinishedRounds += 1;
-      if (this.#holdsForSearch) this.#pausedSinceMs ??= this.#shard.node.env.monotonicMs();
+      if (isAwaited && this.#marks.size > 0) this.#requests.onUnfinishedRound();
     } else return false;
     return true;
   }
@@ -400,6 +385,7 @@ export class LocalIndex {
       return cost;
     };
     yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#betweenSteps);
+    this.#batch.endFetch();
     this.#marks.endRound();
     this.#countMarks(-bytes);
     this.#read = { ...this.#read, ...end };
@@ -419,6 +405,7 @@ export class LocalIndex {
     const { schema, options } = this;
     const parts = { shard: this.#shard, slots: this.#slots, batch: this.#batch, between: this.#betweenSteps };
     yield* scanStep({ ...parts, schema, seed: options.seed }, run);
+    this.#batch.endFetch();
     this.#read = { ...this.#read, steps: this.#slots.steps };
     if (!this.isBuilding) this.progress.cause = undefined;
     return true;
@@ -436,23 +423,21 @@ export class LocalIndex {
   }
 
   readonly #betweenSteps = (): Work | undefined =>
-    this.#batch.isUnfinished || this.#isBatchFull || this.#shard.node.indexing.tailBudget.isFull
-      ? this.#makeRoom()
-      : undefined;
+    this.#batch.isUnfinished || this.#isBatchFull || this.#batch.isBlocked ? this.#makeRoom() : undefined;
 
   *#makeRoom(): Work {
     const { tailBudget } = this.#shard.node.indexing;
     yield* this.#batch.finish();
     if (this.#isBatchFull) {
       // A waiting search may have paused applying. Leaders propose nothing during a backlog, which bounds it then.
-      for (this.#maintain(); this.#isBacklogged && !this.#holdsForSearch; this.#maintain()) {
+      for (this.#maintain(); this.#isBacklogged && !this.#requests.holdsApplying; this.#maintain()) {
         coverageProbe("index: indexing waits for the tail to be written");
         yield this.#awaitProgress;
       }
       yield* this.#commit();
     }
     this.#chargeTail();
-    for (this.#maintain(); tailBudget.isFull; this.#maintain()) {
+    for (this.#maintain(); this.#batch.isBlocked; this.#maintain()) {
       coverageProbe("index: indexing waits for the node's budget");
       tailBudget.wakeWithRoom(this);
       yield this.#awaitProgress;
@@ -465,29 +450,10 @@ export class LocalIndex {
     this.#onProgress = resume;
   };
 
-  get #holdsForSearch(): boolean {
-    return this.#unfinishedRounds >= UNFINISHED_ROUNDS_MAX && this.#requests.size > 0;
-  }
-
-  #endPause(): void {
-    const { env, indexing } = this.#shard.node;
-    if (this.#pausedSinceMs !== undefined) indexing.pausedMs += env.monotonicMs() - this.#pausedSinceMs;
-    this.#pausedSinceMs = undefined;
-    this.#unfinishedRounds = 0;
-  }
-
   *#commitForSearches(): Work {
-    assert(this.#cut.length === 0, "the searches of one cut have their view before the next cut");
-    this.#cut = [...this.#requests];
-    this.#requests.clear();
-    for (const request of this.#cut) request.onCut();
-    if (this.#unfinishedRounds >= UNFINISHED_ROUNDS_MAX) {
-      coverageProbe("index: applying paused for a view");
-      this.#shard.wake();
-    }
-    this.#endPause();
+    this.#requests.cut();
     yield* this.#commit();
-    for (const request of this.#cut.splice(0)) request.onView(this.#segments.all);
+    this.#requests.answer(this.#segments.all);
   }
 
   *#commit(): Work {

@@ -10,6 +10,8 @@ import type { IndexedShard } from "./services.ts";
 
 /** Raise this when segments or the terms of a document change. Each replica then rebuilds its indexes. */
 const INDEX_FORMAT = 1;
+/** An index that has had a block in pieces has this format, so that release 0.8.0 rebuilds it. */
+const FORMAT_WITH_PIECES = 2;
 
 const SCHEMA_ROW = "schema";
 const STATE_ROW = "state";
@@ -27,6 +29,7 @@ export interface IndexState {
 
 export interface LoadedIndex extends IndexState {
   readonly schemaId: string;
+  readonly format: number;
   /** False if release 0.8.0 has stored the index, which omits a JSON document whose vector is a string. */
   readonly readsVectorTexts: boolean;
   readonly segments: readonly ListedSegment[];
@@ -45,10 +48,13 @@ export function loadIndex(shard: IndexedShard, { rows, segments }: StoredIndex):
   const [schema, state] = [rows.get(SCHEMA_ROW), rows.get(STATE_ROW)];
   if (schema === undefined || state === undefined) return undefined;
   const input = new ByteReader(state);
-  if (input.u32() !== INDEX_FORMAT || stampOf(shard).some((part) => part !== input.u64())) return undefined;
+  const format = input.u32();
+  if (format !== INDEX_FORMAT && format !== FORMAT_WITH_PIECES) return undefined;
+  if (stampOf(shard).some((part) => part !== input.u64())) return undefined;
   const rowOf = (name: string, { prefix }: SegmentFile): Uint8Array => rows.get(name + prefix) as Uint8Array;
   return {
     schemaId: latin1(schema),
+    format,
     rows,
     seed: input.u32(),
     journalFrom: input.u64(),
@@ -71,18 +77,21 @@ export const mayLackDocuments = ({ readsVectorTexts, failures }: LoadedIndex, { 
 export class Manifest {
   readonly #shard: IndexedShard;
   readonly #root: IndexRoot;
+  #format: number;
   #stored: ReadonlyMap<SegmentFile, DeadSet>;
 
   constructor(shard: IndexedShard, root: IndexRoot, schemaId: string, loaded: LoadedIndex | undefined) {
     this.#shard = shard;
     this.#root = root;
+    this.#format = loaded?.format ?? INDEX_FORMAT;
     this.#stored = deadSetsOf(loaded?.segments ?? []);
     if (loaded === undefined) root.put(SCHEMA_ROW, latin1Bytes(schemaId));
   }
 
   store({ seed, journalFrom, dirtySlots, failures }: IndexState, segments: readonly ListedSegment[]): void {
     const out = new ByteWriter();
-    out.u32(INDEX_FORMAT);
+    if (segments.some(({ file }) => file?.hasPieces === true)) this.#format = FORMAT_WITH_PIECES;
+    out.u32(this.#format);
     for (const part of stampOf(this.#shard)) out.u64(part);
     out.u32(seed);
     out.u64(journalFrom);

@@ -28,11 +28,16 @@ export function* readDocuments(
   const release = (kept: number): void => {
     for (const pins of held.pins.splice(0, held.pins.length - kept)) pins.release();
   };
+  // A pin holds a whole block of the cache, so none is kept while `between` waits, as it does for large documents.
+  const afterStep = (mayWait: boolean): Work | undefined => {
+    if (mayWait) release(0);
+    return between?.();
+  };
   try {
     for (let from = 0; from < count; from += CHUNK_KEYS) {
       let pending = Array.from({ length: Math.min(CHUNK_KEYS, count - from) }, (_, at) => from + at);
       for (let keysMax = CHUNK_KEYS; pending.length > 0; ) {
-        const { left, rows } = yield* attemptSome(shard, pending, keysMax, attempt, between);
+        const { left, rows } = yield* attemptSome(shard, pending, keysMax, attempt, afterStep);
         // A value with pages needs several fetches. Their rows stay until some key has succeeded, so fewer keys go on.
         const hasSucceeded = left.length < pending.length;
         if (hasSucceeded) release(left.length === 0 ? 0 : Math.min(1, held.pins.length));
@@ -61,7 +66,7 @@ function* attemptSome(
   pending: readonly number[],
   keysMax: number,
   attempt: (index: number) => number,
-  between: (() => Work | undefined) | undefined,
+  afterStep: (mayWait: boolean) => Work | undefined,
 ): Work<{ left: number[]; rows: RowToFetch[] }> {
   const [missed, rows]: [number[], RowToFetch[]] = [[], []];
   const stepBytes = Math.min(STEP_BYTES, node.admission.limits.sliceBytes);
@@ -69,9 +74,11 @@ function* attemptSome(
   const hasMore = (): boolean => next < pending.length && missed.length < keysMax && rows.length < FETCH_ROWS;
   while (hasMore()) {
     let bytes = 0;
+    let mayWait = false;
     keyspace.withoutCountingAccesses(() => {
       for (; hasMore() && bytes < stepBytes; next += 1) {
         const cost = attempt(pending[next] as number);
+        mayWait ||= cost === BLOCKED || cost >= FETCH_BYTES;
         if (cost === BLOCKED) return;
         bytes += cost === MISSED ? 1_024 + source.workBytes : cost;
         if (cost !== MISSED) continue;
@@ -80,7 +87,7 @@ function* attemptSome(
       }
     });
     yield bytes;
-    const work = between?.();
+    const work = afterStep(mayWait);
     if (work !== undefined) yield* work;
   }
   return { left: missed.concat(pending.slice(next)), rows };

@@ -39,7 +39,7 @@ import {
   ttlOf,
 } from "../state-machine/index.ts";
 import { needsFieldsFrom, planHits } from "./hit-plan.ts";
-import type { LocalIndex, ViewRequest } from "./local-index.ts";
+import type { LocalIndex } from "./local-index.ts";
 import { LostPage, type OldRows, type OldView } from "./old-rows.ts";
 import { MISSED, readDocuments } from "./read-documents.ts";
 import { SearchAdmission } from "./search-admission.ts";
@@ -47,6 +47,7 @@ import { type ListedSegment, releaseAll, retainAll } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
 import { tagValues } from "./tag-values.ts";
 import type { TimeShare } from "./task.ts";
+import type { ViewRequest } from "./view-requests.ts";
 
 /** A search fails if this many attempts have each lost the old version of a result. */
 const ATTEMPTS_MAX = 5;

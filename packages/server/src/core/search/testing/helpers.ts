@@ -15,6 +15,7 @@ import {
   type Schema,
   SearchError,
   Stemmers,
+  type TermPattern,
   type VectorSpec,
 } from "../index.ts";
 import { isMissingTerm } from "../terms.ts";
@@ -149,6 +150,11 @@ export function finds(schema: Schema, query: Query, document: Document): boolean
   return extractorOf(schema).extract(document, sink) === undefined && holds(query, sink);
 }
 
+function selects(pattern: TermPattern, word: Uint8Array): boolean {
+  if (pattern.isUndecided?.(word, 0, word.length) === true) throw new SearchError("the pattern is undecided");
+  return pattern.matches(word, 0, word.length);
+}
+
 function positionsOf(query: Query, sink: RecordingSink): number[] {
   if (query.kind !== "words") return [];
   const isAmong = (list: readonly Uint8Array[], bytes: Uint8Array | undefined): boolean =>
@@ -159,7 +165,7 @@ function positionsOf(query: Query, sink: RecordingSink): number[] {
       ({ word, stem }) =>
         isAmong(query.words, word) ||
         isAmong(query.stems, stem) ||
-        query.patterns.some((pattern) => pattern.matches(word, 0, word.length)),
+        query.patterns.some((pattern) => selects(pattern, word)),
     )
     .map(({ position }) => position);
 }

@@ -130,7 +130,7 @@ test.each(["x", "é"])("a very long word of %s is found by its ends and its part
   const found = ['"one"', "two", "head*", "*tail", "*middle*", "w'*middle*'", `head${filler}*`];
   const missed = [`head${filler}midd`, "*midd", `*${letter}`, `${letter}*`, "tail*", '"one two"', "w'o*x'"];
   expect([...found, ...missed].filter(isFound)).toEqual(found);
-  expect(errorOf(() => isFound("w'h*l'"))).toMatch("a word of more than 32768 bytes");
+  expect(errorOf(() => isFound("w'h*l'"))).toMatch("undecided");
   const { words } = sinkOf("SCHEMA t TEXT", document);
   expect(words.at(-1)?.position).toBe(2);
   expect(Math.max(...words.map(({ word }) => word.length))).toBe(TERM_BYTES_MAX + 1);

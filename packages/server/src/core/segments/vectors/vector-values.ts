@@ -1,7 +1,7 @@
 import type { VectorSpec } from "../../search/index.ts";
 import { RecordColumnWriter } from "../column.ts";
 import { DROPPED } from "../field-values.ts";
-import { IntegerList } from "../lists.ts";
+import { IntegerList, lowerBound } from "../lists.ts";
 import { FieldPart, type SegmentWriter, sectionOf } from "../segment.ts";
 import { STEP_COST, type Work } from "../work.ts";
 import { ElementCodec } from "./elements.ts";
@@ -63,11 +63,20 @@ export class VectorValues {
     vectors.finish(sectionOf(field, FieldPart.vectors));
   }
 
+  /** Makes room for all vectors of a document, so that a large record is not copied while it grows. */
+  #reserve({ records: { out } }: RecordColumnWriter, first: number, bytes: number): void {
+    const documents = this.#documents;
+    const end = lowerBound(documents.items.subarray(0, documents.length), documents.at(first) + 1, first);
+    out.rewind(out.skip((end - first) * bytes));
+  }
+
   *#writeColumn(column: RecordColumnWriter, numbers: Int32Array, offset: number, bytes: number): Work {
     const documents = this.#documents;
     let cost = 0;
     for (let document = 0, next = 0; document < numbers.length; document += 1) {
       const isKept = numbers[document] !== DROPPED;
+      if (isKept && next + 1 < documents.length && documents.at(next + 1) === document)
+        this.#reserve(column, next, bytes);
       for (; next < documents.length && documents.at(next) === document; next += 1) {
         const from = this.#starts.at(next) + offset;
         if (isKept) column.records.append(this.#chunks[this.#chunkNumbers.at(next)] as Uint8Array, from, from + bytes);

@@ -21,6 +21,8 @@ export class BlockReader {
   /** Each search or merge waits for its blocks, and their numbers are limited. */
   #waiting: BlockRead[] = [];
   #inFlight = 0;
+  /** The reads of blocks in pieces. Only the first one runs. */
+  readonly #large: ((release: () => void) => void)[] = [];
 
   constructor(env: Env, engine: Engine, codec: RowCodec) {
     this.#env = env;
@@ -33,6 +35,16 @@ export class BlockReader {
     this.reads += 1;
     if (this.#waiting.push({ key, done }) === 1) this.#env.requestIteration();
   }
+
+  /** Runs the reads of large blocks one at a time, so that few of them are in memory. Each must call `release` once. */
+  addLarge(read: (release: () => void) => void): void {
+    if (this.#large.push(read) === 1) read(this.#releaseLarge);
+  }
+
+  readonly #releaseLarge = (): void => {
+    this.#large.shift();
+    this.#large[0]?.(this.#releaseLarge);
+  };
 
   runIteration(): void {
     if (this.#waiting.length === 0) return;

@@ -67,7 +67,8 @@ test("a start finds the published segments, and deletes the others", () => {
   const { rows, segments } = next.roots[0]!.takeStored()!;
   expect([latin1(rows.get("state")!), next.rowsUnder(kept), next.rowsUnder(unpublished)]).toEqual(["first", 20, 0]);
   expect(next.read(segments[0]!, [19, 0])).toEqual(["block 19", "block 0"]);
-  expect(next.read(segments[0]!, [0, 20])).toBeUndefined();
+  // A missing block looks like one in pieces, until it is read alone.
+  expect([next.read(segments[0]!, [0, 20]), next.read(segments[0]!, [20])]).toEqual([["block 0", ""], undefined]);
 });
 
 test("a replaced segment stays for as long as the engine lists it, and for as long as a search holds it", () => {
@@ -166,4 +167,15 @@ test("a scan with a key prefix returns only such keys, flushed or not", () => {
   write(["a1", "b1", "c1", "\xff\xff"], 2);
   expect([scan("b"), scan("b", "a"), scan("b", "b1")]).toEqual([["b", "b1", "b2"], ["b", "b1", "b2"], ["b2"]]);
   expect(scan("\xff\xff")).toEqual(["\xff\xff", "\xff\xff1"]);
+});
+
+test("a large block is stored in pieces, and is read only alone", () => {
+  const node = new Node();
+  const file = node.world.get<SegmentFile>((done) => node.store.indexes.createSegment(done));
+  const large = Array.from({ length: 100_000 }, (_, at) => `${at}`).join();
+  for (const text of ["first", large, "last"]) file.append(latin1Bytes(text));
+  node.world.done((done) => file.whenWritten(true, done));
+  expect([file.hasPieces, node.rowsUnder(file)]).toEqual([true, 6]);
+  expect(node.read(file, [0, 1, 2])).toEqual(["first", "", "last"]);
+  expect([node.read(file, [1]), node.read(file, [3])]).toEqual([[large], undefined]);
 });

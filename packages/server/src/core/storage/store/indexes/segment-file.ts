@@ -1,4 +1,4 @@
-import { assert, ByteWriter, type PrefixId } from "../../../base/index.ts";
+import { assert, ByteWriter, EMPTY_BYTES, type PrefixId, u32At } from "../../../base/index.ts";
 import type { Engine, Env } from "../../../env/index.ts";
 import { NO_SLOT, PREFIX_BYTES, prefixStart, RowClass, type RowCodec, rowKey } from "../engine-format.ts";
 import type { PrefixGc } from "../prefix-gc.ts";
@@ -21,8 +21,14 @@ export interface SegmentFileDependencies {
 /** Fewer blocks than this share of a table go to the engine's log, because many small SSTables would slow reads. */
 const TABLE_SHARE_MIN: number = 1 / 4;
 
+/** A larger block is stored in pieces of this size, because the engine's memory grows with its largest row, and stays. */
+const PIECE_BYTES: number = 256 * 1024;
+const LENGTH_BYTES = 4;
+
 const nameOf = (number: number): string =>
   String.fromCharCode(number >>> 24, (number >>> 16) & 0xff, (number >>> 8) & 0xff, number & 0xff);
+
+type OnBlock = (block: Uint8Array | undefined) => void;
 
 /**
  * The blocks of one index segment, under a key prefix of their own. They are written once, in order. The file is deleted
@@ -30,10 +36,12 @@ const nameOf = (number: number): string =>
  */
 export class SegmentFile {
   readonly prefix: PrefixId;
+  /** This process has written a block in pieces, which release 0.8.0 cannot read. */
+  hasPieces = false;
   readonly #deps: SegmentFileDependencies;
   readonly #cached: Map<number, CachedBlock> = new Map();
   /** The callbacks of the blocks that are being read. */
-  readonly #reading: Map<number, ((block: Uint8Array | undefined) => void)[]> = new Map();
+  readonly #reading: Map<number, OnBlock[]> = new Map();
   #references = 1;
   #blocks = 0;
   /** The blocks that are in no write yet, as `PackedRows`. */
@@ -72,28 +80,70 @@ export class SegmentFile {
     return block.bytes;
   }
 
-  /** `done` gets undefined if a block is missing or corrupt. The list must not be empty. */
+  /**
+   * `done` gets undefined if a block is missing or corrupt. The list must not be empty. Among several blocks, one that is
+   * stored in pieces is empty, and must be read alone.
+   */
   read(numbers: readonly number[], caching: Caching, done: (blocks: readonly Uint8Array[] | undefined) => void): void {
     const blocks: (Uint8Array | undefined)[] = numbers.map(() => undefined);
     let left = numbers.length;
     for (const [at, number] of numbers.entries()) {
-      this.#readBlock(number, (block) => {
-        if (block !== undefined && this.#references > 0)
+      const onBlock = (block: Uint8Array | undefined): void => {
+        if (block !== undefined && block !== EMPTY_BYTES && this.#references > 0)
           this.#deps.cache.add(this.#cached, this.prefix, number, block, caching);
         blocks[at] = block;
         left -= 1;
         if (left === 0) done(blocks.includes(undefined) ? undefined : (blocks as Uint8Array[]));
-      });
+      };
+      this.#share(
+        number,
+        (then) => this.#readRow(nameOf(number), then),
+        (block) => {
+          if (block !== undefined) onBlock(block);
+          else if (numbers.length > 1) onBlock(EMPTY_BYTES);
+          else this.#share(-1 - number, (then) => this.#readPieces(number, then), onBlock);
+        },
+      );
     }
   }
 
-  #readBlock(number: number, done: (block: Uint8Array | undefined) => void): void {
-    if (this.#reading.get(number)?.push(done) !== undefined) return;
+  /** Starts the read, unless one with this id is in flight. */
+  #share(id: number, read: (done: OnBlock) => void, done: OnBlock): void {
+    if (this.#reading.get(id)?.push(done) !== undefined) return;
     const waiting = [done];
-    this.#reading.set(number, waiting);
-    this.#deps.reader.add(rowKey(this.prefix, NO_SLOT, RowClass.indexBlock, nameOf(number)), (block) => {
-      this.#reading.delete(number);
+    this.#reading.set(id, waiting);
+    read((block) => {
+      this.#reading.delete(id);
       for (const waiter of waiting) waiter(block);
+    });
+  }
+
+  #readRow(name: string, done: OnBlock): void {
+    this.#deps.reader.add(rowKey(this.prefix, NO_SLOT, RowClass.indexBlock, name), done);
+  }
+
+  /** The first row has the block's length. */
+  #readPieces(number: number, done: OnBlock): void {
+    this.#deps.reader.addLarge((release) => {
+      const end: OnBlock = (block) => {
+        done(block);
+        release();
+      };
+      this.#readRow(nameOf(number) + nameOf(0), (first) => {
+        if (first?.length !== LENGTH_BYTES) return end(undefined);
+        const block = new Uint8Array(u32At(first, 0));
+        const count = Math.ceil(block.length / PIECE_BYTES);
+        let [left, isWhole] = [count, true];
+        for (let piece = 0; piece < count; piece += 1) {
+          this.#readRow(nameOf(number) + nameOf(1 + piece), (bytes) => {
+            if (bytes?.length === Math.min(PIECE_BYTES, block.length - piece * PIECE_BYTES))
+              block.set(bytes, piece * PIECE_BYTES);
+            else isWhole = false;
+            left -= 1;
+            if (left === 0) end(isWhole ? block : undefined);
+          });
+        }
+      });
     });
   }
 
@@ -101,8 +151,19 @@ export class SegmentFile {
 
   /** Blocks are numbered from 0. */
   append(block: Uint8Array): void {
+    const name = nameOf(this.#blocks++);
+    if (block.length <= PIECE_BYTES) return this.#appendRow(name, block);
+    this.hasPieces = true;
+    const length = new ByteWriter(LENGTH_BYTES);
+    length.u32(block.length);
+    this.#appendRow(name + nameOf(0), length.view());
+    for (let from = 0; from < block.length; from += PIECE_BYTES)
+      this.#appendRow(name + nameOf(1 + from / PIECE_BYTES), block.subarray(from, from + PIECE_BYTES));
+  }
+
+  #appendRow(name: string, bytes: Uint8Array): void {
     const { codec, tableBytes } = this.#deps;
-    codec.buildSlotless(this.prefix, RowClass.indexBlock, nameOf(this.#blocks++), block);
+    codec.buildSlotless(this.prefix, RowClass.indexBlock, name, bytes);
     const [key, { value }] = [codec.key.subarray(PREFIX_BYTES), codec];
     this.#filling ??= { rows: new ByteWriter(this.#blocks === 1 ? 0 : tableBytes + 2 * value.length), count: 0 };
     const { rows } = this.#filling;
