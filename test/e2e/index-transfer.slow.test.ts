@@ -125,7 +125,15 @@ test("a copy without a snapshot, the files of a stopped node, and the archive be
   await run(0, ...copy, "--no-snapshot");
   expect([await askAt(port, BY_ALIAS), await definitionAt(port)]).toEqual([FOUND, definition]);
   expect(await run(0, ...copy, "--verify")).toContain("Both sides are equal");
-  await send(port, "FT.CREATE extra SCHEMA t TAG");
+  await send(port, "CONFIG SET search-default-dialect 2");
+  expect(await run(0, ...copy, "--verify")).toMatch(
+    /dialect 1 in the source and 2 in the target[^]*The keys are equal/,
+  );
+  await send(port, "CONFIG SET search-default-dialect 1", "HSET order:2 total x");
+  expect(await run(1, ...copy, "--verify")).toContain(
+    'the number of documents in the index "orders": the source has 2; the target has 1, and has omitted 1 document as invalid, most recently "order:2"',
+  );
+  await send(port, "HSET order:2 total 7", "FT.CREATE extra SCHEMA t TAG");
   expect(await run(1, ...copy, "--verify")).toContain('different: 1 index (only in the target): "extra"');
   await send(port, "FT.DROPINDEX extra", "FT.ALIASDEL live");
   expect(await run(1, ...copy, "--verify")).toContain('other aliases): "orders"');

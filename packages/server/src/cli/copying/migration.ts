@@ -125,11 +125,15 @@ async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode
   if (hasOtherFunctions)
     report += "different: the target lacks a function library of the source, or has another version of it\n";
   if (functionsRefusal !== undefined) report += `not compared: the function libraries: ${functionsRefusal}\n`;
-  const { differing, onlyInTarget, uncompared, refusal } = found.indexes;
+  const { differing, onlyInTarget, otherDocuments, dialects, uncompared, refusal } = found.indexes;
   if (differing.length > 0)
     report += `different: ${countOfIndexes(differing.length)} (missing from the target, or another schema or other aliases): ${namesOfIndexes(differing)}\n`;
   if (onlyInTarget.length > 0)
     report += `different: ${countOfIndexes(onlyInTarget.length)} (only in the target): ${namesOfIndexes(onlyInTarget)}\n`;
+  for (const { name, reason } of otherDocuments)
+    report += `different: the number of documents in the index ${describeBytes(name)}: ${sentence(reason)}\n`;
+  if (dialects !== undefined)
+    report += `warning: a search without DIALECT uses dialect ${dialects.source} in the source and ${dialects.target} in the target, so it can find other documents. For sherd, set searchDefaultDialect on every node.\n`;
   for (const { name, reason } of uncompared)
     report += `not compared: the index ${describeBytes(name)}: ${sentence(reason)}\n`;
   if (refusal !== undefined) report += `not compared: the indexes: ${sentence(refusal)}\n`;
@@ -138,6 +142,8 @@ async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode
   const indexes = {
     differing: differing.map(encodeBytes),
     onlyInTarget: onlyInTarget.map(encodeBytes),
+    otherDocuments: leftOutIndexFields(otherDocuments),
+    dialects,
     uncompared: leftOutIndexFields(uncompared),
     refusal,
   };
@@ -149,7 +155,7 @@ async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode
     indexes,
     isUnfinished,
   };
-  const isAllCompared = (functionsRefusal ?? refusal) === undefined && uncompared.length === 0;
+  const isAllCompared = (functionsRefusal ?? refusal ?? dialects) === undefined && uncompared.length === 0;
   const verdict = isAllCompared ? "Both sides are equal.\n" : "The keys are equal.\n";
   return reporter.finish(isEqual, fields, isEqual ? report + verdict : report);
 }

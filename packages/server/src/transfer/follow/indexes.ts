@@ -22,6 +22,7 @@ import {
   serversOf,
   textOf,
 } from "../data/index.ts";
+import { compareContents, defaultDialectOf } from "./index-contents.ts";
 
 export interface CopiedIndexes {
   readonly stored: StoredIndexes;
@@ -50,6 +51,10 @@ export interface ComparedIndexes {
   /** The source's indexes that the target lacks, or has with another schema or other aliases. */
   readonly differing: readonly Uint8Array[];
   readonly onlyInTarget: readonly Uint8Array[];
+  /** The indexes that have the same definition, but another number of documents. */
+  readonly otherDocuments: readonly LeftOutIndex[];
+  /** It is set if the source has indexes, and both sides are known to have different default dialects. */
+  readonly dialects: { readonly source: number; readonly target: number } | undefined;
   readonly uncompared: readonly LeftOutIndex[];
   /** Why the source has not listed its indexes, if it has not. */
   readonly refusal: string | undefined;
@@ -98,12 +103,29 @@ export async function compareIndexes(source: Store, target: Store): Promise<Comp
     found.leftOut.filter(({ isUnread }) => isUnread).map(({ name, reason }) => [textOf(name), reason]),
   );
   const [differing, uncompared]: [Uint8Array[], LeftOutIndex[]] = [[], [...leftOut]];
+  const alike: Uint8Array[] = [];
   for (const index of definitions) {
     const name = nameOfIndex(index);
     const result = await compareIndex(source, target, index, byName.get(textOf(name)));
     const reason = result.kind === "refused" ? result.error.message : (whyUnlisted ?? unread.get(textOf(name)));
     if (reason !== undefined) uncompared.push({ name, reason });
-    else if (result.kind === "differs") differing.push(name);
+    else (result.kind === "differs" ? differing : alike).push(name);
   }
-  return { differing, onlyInTarget, uncompared, refusal };
+  const contents = await Promise.all(alike.map((name) => compareContents(source, target, name)));
+  const otherDocuments: LeftOutIndex[] = [];
+  for (const [at, result] of contents.entries())
+    if (result.kind !== "same")
+      (result.kind === "differs" ? otherDocuments : uncompared).push({
+        name: alike[at] as Uint8Array,
+        reason: result.reason,
+      });
+  const dialects = alike.length === 0 ? undefined : await compareDialects(source, target);
+  return { differing, onlyInTarget, otherDocuments, dialects, uncompared, refusal };
+}
+
+async function compareDialects(source: Store, target: Store): Promise<ComparedIndexes["dialects"]> {
+  const [wanted, found] = [await defaultDialectOf(source), await defaultDialectOf(target)];
+  return wanted === undefined || found === undefined || wanted === found
+    ? undefined
+    : { source: wanted, target: found };
 }

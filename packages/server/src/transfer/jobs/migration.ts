@@ -40,6 +40,6 @@ export async function compareSides(
   const progress = monitor.startProgress("verify", data.totalKeys(new Map(counts)));
   const found = await verify(source, target, only, (done) => progress.update(done)).finally(() => progress.stop());
   const { differences, hasOtherFunctions, indexes } = found;
-  const hasSameIndexes = indexes.differing.length + indexes.onlyInTarget.length === 0;
+  const hasSameIndexes = indexes.differing.length + indexes.onlyInTarget.length + indexes.otherDocuments.length === 0;
   return { ...found, isEqual: differences.isEmpty && !hasOtherFunctions && hasSameIndexes };
 }

@@ -111,6 +111,11 @@ test("a listed index that FT.INFO does not find is named", async () => {
   expect(found.leftOut).toMatchObject([{ reason: expect.stringContaining("not UTF-8") as unknown }]);
 });
 
+test("Dragonfly's block size of a numeric field is only tuning", () =>
+  expect(rebuilt("key_type HASH", ["identifier n attribute n type NUMERIC blocksize 10000"])).toMatch(
+    /SCHEMA n NUMERIC$/,
+  ));
+
 test("Kvrocks has other names", () => {
   const field = [...words("identifier t type tag properties"), [...words("separator ; case_sensitive"), 1]];
   const reply = ["index_definition", ["key_type", "hash", "prefixes", []], "fields", [field]];

@@ -105,7 +105,7 @@ const VECTOR_ATTRIBUTES = [
   "INITIAL_CAP",
   "BLOCK_SIZE",
 ];
-/** The last three are statistics. */
+/** The last four are statistics, and the tuning of Dragonfly's numeric fields. */
 const FIELD_VALUES = [
   "IDENTIFIER",
   "ATTRIBUTE",
@@ -118,6 +118,7 @@ const FIELD_VALUES = [
   "SIZE",
   "CAPACITY",
   "USER_INDEXED_MEMORY",
+  "BLOCKSIZE",
 ];
 /** The names that valkey-search and Kvrocks have in place of Redis'. */
 const FIELD_SYNONYMS: ReadonlyMap<string, string> = new Map([
