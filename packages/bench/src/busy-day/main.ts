@@ -20,6 +20,7 @@ import { ConnectionsLoad } from "./connections.ts";
 import type { Load } from "./load.ts";
 import { measureFill, measureRun } from "./measure.ts";
 import { busyDayBlockOf, type Figures, LOAD_NAMES, type LoadName, type Result, waitsOf } from "./results.ts";
+import { searchLoad } from "./search.ts";
 import { kvrocks, type Server, type System, sherd, valkey } from "./servers.ts";
 import { SidekiqLoad } from "./sidekiq.ts";
 
@@ -43,6 +44,7 @@ const LOADS: Readonly<Record<LoadName, (scale: number) => Load>> = {
   leaderboard: leaderboardLoad,
   hash: hashLoad,
   stream: streamLoad,
+  search: searchLoad,
   connections: (scale) => new ConnectionsLoad(scale),
 };
 const SYSTEMS = { sherd, kvrocks, valkey };
@@ -78,7 +80,8 @@ if (slowDisk !== undefined) {
 
 const results: Record<string, Result> = {};
 for (const name of loadNames) {
-  for (const system of systems) {
+  // Valkey searches only with a module.
+  for (const system of systems.filter((one) => name !== "search" || one.name !== "Valkey")) {
     const result = await measure(name, system);
     const key = `${name} on ${system.name}`;
     results[key] = result;

@@ -1,7 +1,7 @@
 import { figure } from "../published/figures.ts";
 import { paragraphs, table } from "../published/tables.ts";
 
-export const LOAD_NAMES = ["bullmq", "sidekiq", "leaderboard", "hash", "stream", "connections"] as const;
+export const LOAD_NAMES = ["bullmq", "sidekiq", "leaderboard", "hash", "stream", "search", "connections"] as const;
 export type LoadName = (typeof LOAD_NAMES)[number];
 
 export interface Figures {

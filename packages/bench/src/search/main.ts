@@ -80,7 +80,7 @@ async function lookUp(of: Connections, label: string, searchOf: typeof lookupOf,
   report(label, rateOf(await closedLoop(SEARCHES_IN_FLIGHT, afterSeconds(seconds), search)));
 }
 
-/** The searches read the very keys that the writers change, and so restart and pause applying. */
+/** The searches read the very keys that the writers change. */
 async function searchHotKeys(of: Connections): Promise<void> {
   const writeHot = (): Promise<LoadResult> =>
     closedLoop(CONNECTIONS / 2, afterSeconds(seconds / 2), (client) =>
