@@ -20,6 +20,7 @@ const drawIndexLimits = (random: Random): IndexLimits => ({
   oldRowBytesMax: random.pick([2_000, INDEX_LIMITS.oldRowBytesMax, INDEX_LIMITS.oldRowBytesMax]),
   ...(random.chance(0.3) && { tailBytes: 256, allTailsBytes: 256 }),
   longSearchesMax: random.pick([1, INDEX_LIMITS.longSearchesMax]),
+  longMergeHits: random.pick([3, INDEX_LIMITS.longMergeHits]),
   waitingViewsMax: random.pick([0, INDEX_LIMITS.waitingViewsMax]),
   expiredHashesMax: random.pick([1, INDEX_LIMITS.expiredHashesMax]),
 });

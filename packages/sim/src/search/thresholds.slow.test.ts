@@ -72,6 +72,7 @@ function withLowThresholds(): SearchScenario {
     tailBytes: 64,
     allTailsBytes: 64,
     longSearchesMax: 1,
+    longMergeHits: 1,
     waitingViewsMax: 0,
   };
   const sizes = { admission: { ...ADMISSION_LIMITS, sliceBytes: 8_192 } };

@@ -7,7 +7,7 @@ import {
   type Slot,
 } from "../base/index.ts";
 import { type NewEvent } from "../env/index.ts";
-import { type AdmissionControl, type WorkMeter, WriteBudgets } from "../execution/admission/index.ts";
+import { type AdmissionControl, type LongSearches, type WorkMeter, WriteBudgets } from "../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
 import type { ChangeComparison, ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -115,6 +115,8 @@ export interface NodeApi {
     AdmissionControl,
     "runIfAdmitted" | "beginWrite" | "endWrite" | "replies" | "enqueue" | "limits"
   >;
+  /** A long merge of search results must take its turn here. */
+  readonly longSearches: LongSearches;
   /** The caller must also be admitted here before it executes a client's write. */
   readonly slowdown: Pick<WriteGate, "admits" | "refuses">;
   /** A client's write to a shard must be admitted by that shard's budget, and be counted there. */

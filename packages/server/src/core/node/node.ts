@@ -11,7 +11,7 @@ import {
   type Slot,
 } from "../base/index.ts";
 import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
-import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
+import { type AdmissionControl, type LongSearches, type WorkMeter } from "../execution/admission/index.ts";
 import {
   type CommandSpec,
   type ExceptionHandler,
@@ -87,6 +87,7 @@ export class Node implements NodeApi {
   readonly raft: RaftCore;
   readonly log: Log;
   readonly admission: AdmissionControl;
+  readonly longSearches: LongSearches;
   readonly slowdown: NodeApi["slowdown"];
   readonly writeBudgets: NodeApi["writeBudgets"];
   readonly components: NodeComponents;
@@ -105,6 +106,7 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
+    this.longSearches = this.components.host.indexing.longSearches;
     this.slowdown = new WriteGate(this.components.writeLimiter, this.components.dataSize.slowdown);
     this.writeBudgets = this.components.writeBudgets;
     this.recovery = this.components.recovery;

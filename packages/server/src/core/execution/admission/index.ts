@@ -18,3 +18,4 @@ export { PERMIT_WAIT_MS_MAX, type PermitRequest, Semaphore } from "./semaphore.t
 export { SlicedTasks, SOCKET_WORK_BYTES, type Task } from "./sliced-tasks.ts";
 export { WorkMeter } from "./work-meter.ts";
 export { type AdmittedWrite, BUDGET_TICKS, WriteBudget, WriteBudgets } from "./write-budgets.ts";
+export { type LongSearchLimits, LongSearches, type Turn, tooManyLongSearches } from "./long-searches.ts";

@@ -1,10 +1,11 @@
 import type { MemoryBudget } from "../../base/index.ts";
+import type { LongSearchLimits } from "../admission/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /** The sizes and times of search indexes. They affect no result. The simulator lowers them so that short runs reach them. */
-export interface IndexLimits {
+export interface IndexLimits extends LongSearchLimits {
   /** See `SegmentOptions`. */
   readonly blockBytes: number;
   readonly windowDocuments: number;
@@ -40,8 +41,7 @@ export interface IndexLimits {
   readonly searchBytesMax: number;
   /** The part of it that the old versions of changed documents may take. */
   readonly oldRowBytesMax: number;
-  /** This many long searches run at once on a node, and the second number of waiting ones keep their views. */
-  readonly longSearchesMax: number;
+  /** This many long searches keep their views while they wait for their turns. */
   readonly waitingViewsMax: number;
 }
 
@@ -62,7 +62,8 @@ export const INDEX_LIMITS: IndexLimits = {
   unusedMs: 60_000,
   searchBytesMax: 1_024 * MIB,
   oldRowBytesMax: 256 * MIB,
-  longSearchesMax: 8,
+  longSearchesMax: 4,
+  longMergeHits: 10_000,
   waitingViewsMax: 32,
 };
 

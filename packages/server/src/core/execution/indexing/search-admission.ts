@@ -1,7 +1,7 @@
 import { coverageProbe, REPLY_BYTES_MAX } from "../../base/index.ts";
 import { SearchError } from "../../search/index.ts";
 import type { SearchMemory, Work } from "../../segments/index.ts";
-import type { Turn } from "./long-searches.ts";
+import { type Turn, tooManyLongSearches } from "../admission/index.ts";
 import type { Permits } from "./permits.ts";
 import type { IndexingNode } from "./services.ts";
 import type { TimeShare } from "./task.ts";
@@ -23,6 +23,7 @@ const POSTPONED: unique symbol = Symbol("postponed");
  * searches of an index share the time of one client. If it turns out to be long, it waits for its turn (`LongSearches`).
  */
 export class SearchAdmission implements SearchMemory, Turn {
+  readonly stage = "shard";
   startMs: number | undefined;
   bytes = 0;
   readonly #node: IndexingNode;
@@ -127,12 +128,7 @@ export class SearchAdmission implements SearchMemory, Turn {
 
   *#waitUntil(isReady: () => boolean): Work {
     while (!isReady()) {
-      if (this.#isOverdue(this.#node.env.monotonicMs())) {
-        coverageProbe("index: search refused under overload");
-        throw new SearchError(
-          `Timeout limit was reached: the node has too many long searches to finish this one in ${this.#timeoutMs} ms. Run fewer at once, or raise TIMEOUT`,
-        );
-      }
+      if (this.#isOverdue(this.#node.env.monotonicMs())) throw new SearchError(tooManyLongSearches(this.#timeoutMs));
       yield (resume) => {
         this.#resume = resume;
       };
@@ -141,8 +137,7 @@ export class SearchAdmission implements SearchMemory, Turn {
 
   /** A search with a permit is ended only by its client's node. */
   #isOverdue(nowMs: number): boolean {
-    if (this.startMs !== undefined) return false;
-    return nowMs - this.#arrivalMs >= this.#node.indexing.longSearches.waitMsMax(this.#timeoutMs);
+    return this.#node.indexing.longSearches.isOverdue(this, nowMs - this.#arrivalMs, this.#timeoutMs);
   }
 
   wake(): void {

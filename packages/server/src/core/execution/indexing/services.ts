@@ -5,7 +5,7 @@ import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { ExceptionHandler } from "../commands/index.ts";
 import type { DocumentSource } from "../state-machine/index.ts";
 import { INDEX_LIMITS, type IndexLimits } from "./limits.ts";
-import { LongSearches } from "./long-searches.ts";
+import { LongSearches } from "../admission/index.ts";
 import { Permits } from "./permits.ts";
 import type { SharedScans } from "./shared-scans.ts";
 import { TailBudget } from "./tail-budget.ts";
@@ -53,7 +53,7 @@ export class IndexResources implements IndexingCounts {
     this.readModule = readModule;
     this.stemmers = new Stemmers(readModule);
     this.limits = limits;
-    this.longSearches = new LongSearches(limits.longSearchesMax);
+    this.longSearches = new LongSearches(limits);
     this.tailBudget = new TailBudget(limits);
   }
 

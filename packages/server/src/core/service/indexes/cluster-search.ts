@@ -1,5 +1,5 @@
 import { type GroupId, type Slot, TICK_MS } from "../../base/index.ts";
-import type { SlicedTasks, Task } from "../../execution/admission/index.ts";
+import { type SlicedTasks, type Task, type Turn, tooManyLongSearches } from "../../execution/admission/index.ts";
 import {
   type ErrorReply,
   err,
@@ -97,6 +97,8 @@ export class ClusterSearch {
   /** Where the page was in the last round. It is empty for a round that must only find the page. */
   #windows: ReadonlyMap<GroupId, Window> | undefined;
   #margin: number = FIRST_MARGIN;
+  /** Defined while a long merge waits or runs. */
+  #turn: Turn | undefined;
 
   constructor(deps: SearchDependencies, plan: SearchPlan, caller: IndexCaller, done: SearchCompletion) {
     this.#deps = deps;
@@ -128,6 +130,8 @@ export class ClusterSearch {
     else if (shares.length > 0 && waitedMs >= Math.min(timeoutMs, buildWaitMs))
       this.#end(stillBuilding(Math.min(...shares)), Math.min(...shares));
     else if (waitedMs >= timeoutMs) this.#end(timedOut(timeoutMs));
+    else if (this.#turn !== undefined && this.#deps.node.longSearches.isOverdue(this.#turn, waitedMs, timeoutMs))
+      this.#end(searchError(tooManyLongSearches(timeoutMs)));
     else return false;
     return true;
   }
@@ -244,10 +248,29 @@ export class ClusterSearch {
     round.isMerging = true;
     round.building.clear();
     const task = this.#merge(round);
-    if (task.next().done !== true) this.#deps.merges.add(task);
+    if (rows >= this.#deps.node.longSearches.limits.longMergeHits) this.#runInTurn(task);
+    else if (task.next().done !== true) this.#deps.merges.add(task);
+  }
+
+  #runInTurn(task: Task): void {
+    const { node, merges } = this.#deps;
+    let hasBegun = false;
+    const wake = (): void => {
+      if (!hasBegun) merges.add(task);
+      hasBegun = true;
+    };
+    this.#turn = { stage: "merge", startMs: undefined, wake };
+    node.longSearches.join(this.#turn, node.nowMs);
+  }
+
+  #leaveTurn(): void {
+    const { node } = this.#deps;
+    if (this.#turn !== undefined) node.longSearches.leave(this.#turn, node.nowMs);
+    this.#turn = undefined;
   }
 
   *#merge(round: Round): Task {
+    if (round !== this.#round) return;
     const plan = this.#plan;
     const cursors = [...round.results.values()];
     const { nearestCount = Infinity, schemaChecksum = 0 } = cursors[0]?.result ?? {};
@@ -289,6 +312,7 @@ export class ClusterSearch {
   #repeatWith(windows: ReadonlyMap<GroupId, Window>): void {
     this.#round = undefined;
     this.#windows = windows;
+    this.#leaveTurn();
     this.#reservation.release();
     if (!this.#endIfDue()) this.#beginRound();
   }
@@ -296,6 +320,7 @@ export class ClusterSearch {
   #end(reply: Reply, indexedShare?: number): void {
     this.#round = undefined;
     this.#deps.running.delete(this);
+    this.#leaveTurn();
     this.#reservation.release();
     this.#done(reply, indexedShare);
   }

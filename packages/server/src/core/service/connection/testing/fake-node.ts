@@ -35,8 +35,7 @@ import {
   LARGE_REPLY_LIMITS,
   type LargeReplyLimits,
   ReplyMemory,
-  WriteBudgets,
-} from "../../../execution/admission/index.ts";
+  WriteBudgets, LongSearches } from "../../../execution/admission/index.ts";
 import {
   ABORTED,
   type CommandContext,
@@ -101,6 +100,7 @@ export class FakeNode implements NodeApi {
   requestLimits: RequestLimits = REQUEST_LIMITS;
   readonly exceptions: NodeApi["exceptions"] = RETHROW;
   readonly meter: NodeApi["meter"] = { add: () => {} };
+  readonly longSearches: LongSearches = new LongSearches({ longSearchesMax: 4, longMergeHits: 10_000 });
   largeRequests: LargeRequestLimits = LARGE_REQUEST_LIMITS;
   readonly id: NodeId;
   map: ClusterMap;
