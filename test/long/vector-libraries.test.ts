@@ -1,6 +1,6 @@
 /**
  * Libraries that search text, places and vectors run unchanged with real embeddings, before and after kills of nodes.
- * So does `examples/agent-memory` (needs root, iproute2, npm, PyPI and Hugging Face).
+ * So does `examples/agent-memory` (needs root, iproute2, npm, PyPI, Maven and Hugging Face).
  *
  * The programs run in a network namespace, where they reach only the embedding model and the cluster's proxy.
  */
@@ -13,6 +13,7 @@ import { expect, onTestFinished, type TestContext, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/external-programs.ts";
+import { classPathOf } from "../harness/maven.ts";
 import { newNamespace } from "../harness/network/namespace.ts";
 import { installedCopyOf } from "../harness/npm.ts";
 import { pythonWith } from "../harness/pip.ts";
@@ -27,6 +28,7 @@ const NO_TELEMETRY = {
   DO_NOT_TRACK: "1",
   HF_HUB_DISABLE_TELEMETRY: "1",
   ORT_DISABLE_TELEMETRY: "1",
+  HAYSTACK_TELEMETRY_ENABLED: "False",
   MEM0_TELEMETRY: "False",
   LANGSMITH_TRACING: "false",
   LANGCHAIN_TRACING_V2: "false",
@@ -60,21 +62,13 @@ async function isolatedCluster(context: TestContext, python: string): Promise<[T
   return [cluster, isolated];
 }
 
-test("RedisVL, LangChain, LangGraph, mem0, LlamaIndex and redis-om find by meaning", TIMEOUT, async (context) => {
-  const [python, llamaPython, folder] = await Promise.all([
-    pythonWith(here("requirements.txt"), context.skip),
-    pythonWith(here("requirements-llamaindex.txt"), context.skip),
-    installedCopyOf(here(""), context.skip),
-  ]);
-  const [cluster, isolated] = await isolatedCluster(context, python);
-  const programs = [
-    [python, here("main.py"), ["redisvl", "redisvl_extensions", "langchain", "langgraph", "mem0", "redis_om"]],
-    [llamaPython, here("main.py"), ["llamaindex"]],
-    [execPath, join(folder, "main.mjs"), ["langgraph", "hashes", "json"]],
-  ] as const;
+type Program = readonly [command: readonly string[], jobs: readonly string[]];
+
+/** Runs the steps of all jobs before and after the kill of a leader, and after the kill of all nodes. */
+async function runAroundKills(cluster: TestCluster, isolated: Isolated, programs: readonly Program[]): Promise<void> {
   const runSteps = async (steps: string): Promise<void> => {
-    for (const [program, script, jobs] of programs) {
-      const output = await isolated(program, script, steps, ...jobs);
+    for (const [command, jobs] of programs) {
+      const output = await isolated(...command, steps, ...jobs);
       expect(output.match(/(?<=^ok: ).*/gm), output).toEqual(jobs);
     }
   };
@@ -87,6 +81,45 @@ test("RedisVL, LangChain, LangGraph, mem0, LlamaIndex and redis-om find by meani
   await cluster.killRunning();
   await cluster.startAll();
   await runSteps("check,change");
+}
+
+test("RedisVL, LangChain, LangGraph, mem0, LlamaIndex and redis-om find by meaning", TIMEOUT, async (context) => {
+  const [python, llamaPython, folder] = await Promise.all([
+    pythonWith(here("requirements.txt"), context.skip),
+    pythonWith(here("requirements-llamaindex.txt"), context.skip),
+    installedCopyOf(here(""), context.skip),
+  ]);
+  const [cluster, isolated] = await isolatedCluster(context, python);
+  const programs = [
+    [
+      [python, here("main.py")],
+      ["redisvl", "redisvl_extensions", "langchain", "langgraph", "mem0", "redis_om"],
+    ],
+    [[llamaPython, here("main.py")], ["llamaindex"]],
+    [
+      [execPath, join(folder, "main.mjs")],
+      ["langgraph", "hashes", "json"],
+    ],
+  ] as const;
+  await runAroundKills(cluster, isolated, programs);
+});
+
+test("Haystack, LangChain.js and Spring AI find by meaning", TIMEOUT, async (context) => {
+  const python = await pythonWith(here("requirements-haystack.txt"), context.skip);
+  const folder = await installedCopyOf(here(""), context.skip);
+  const classPath = await classPathOf(here("spring-ai/pom.xml"), context.skip);
+  const [cluster, isolated] = await isolatedCluster(context, python);
+  await runAroundKills(cluster, isolated, [
+    [[python, here("main.py")], ["haystack"]],
+    [
+      [execPath, join(folder, "main.mjs")],
+      ["langchain", "fluent", "numbered"],
+    ],
+    [
+      ["java", "-cp", classPath, here("spring-ai/Notes.java"), here("notes.json")],
+      ["HNSW", "FLAT"],
+    ],
+  ]);
 });
 
 test("the example recalls a user's notes by their meaning", TIMEOUT, async (context) => {

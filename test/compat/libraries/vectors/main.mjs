@@ -1,7 +1,8 @@
-// main.mjs STEPS JOB... is like main.py, for LangGraph's store and redis-om.
+// main.mjs STEPS JOB... is like main.py, for LangGraph's store, LangChain's vector stores and redis-om.
 import { deepEqual, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { RedisStore } from "@langchain/langgraph-checkpoint-redis/store";
+import { FluentRedisVectorStore, Num, RedisVectorStore, Tag } from "@langchain/redis";
 import { createClient } from "redis";
 import { Repository, Schema } from "redis-om";
 
@@ -75,7 +76,83 @@ async function objects(dataStructure) {
   };
 }
 
-const JOBS = { langgraph, hashes: () => objects("HASH"), json: () => objects("JSON") };
+const embeddings = { embedDocuments, embedQuery: async (text) => (await embedDocuments([text]))[0] };
+
+/** `filter` must select Ann's notes, or some of them that include the one about her dog. */
+function langchainSteps(store, filter) {
+  const documentOf = ({ text, user, year }) => ({ pageContent: text, metadata: { user, year } });
+  const years = async (...search) => (await store.similaritySearch(...search)).map(({ metadata }) => metadata.year);
+  return {
+    async write() {
+      for (const at of [0, 2, 4]) await store.addDocuments(NOTES.slice(at, at + 2).map(documentOf));
+    },
+    async check() {
+      deepEqual((await years("Where is the cat?", 9)).sort(), [2019, 2020, 2021, 2022, 2023, 2024]);
+      deepEqual(await years("Where is the cat?", 2), [2023, 2020]);
+      deepEqual(await years("Where is the cat?", 1, filter), [2020]);
+      const [[same, distance]] = await store.similaritySearchWithScore(NOTES[5].text, 1);
+      deepEqual([same.pageContent, Math.abs(distance) < 1e-4], [NOTES[5].text, true]);
+    },
+    async change() {
+      const trip = documentOf({ text: NEW_TEXT, user: "bob", year: 2025 });
+      await store.addDocuments([trip], { keys: [`${store.keyPrefix}trip`] });
+      deepEqual(await years("Any travel plans for Japan?", 1), [2025]);
+      await store.delete({ ids: ["trip"] });
+      deepEqual((await years("Any travel plans for Japan?", 9)).sort(), [2019, 2020, 2021, 2022, 2023, 2024]);
+      await store.delete({ deleteAll: true });
+      deepEqual(await client.keys(`${store.keyPrefix}*`), []);
+    },
+  };
+}
+
+/** This store indexes the metadata as escaped JSON, in which a name and its value form one word. */
+function langchain() {
+  const store = new RedisVectorStore(embeddings, { redisClient: client, indexName: "langchain" });
+  return langchainSteps(store, ['"user":"ann"']);
+}
+
+function fluent() {
+  const customSchema = [
+    { name: "user", type: "tag" },
+    { name: "year", type: "numeric" },
+  ];
+  const store = new FluentRedisVectorStore(embeddings, { redisClient: client, indexName: "fluent", customSchema });
+  return langchainSteps(store, Tag("user").eq("ann").and(Num("year").gt(2019)));
+}
+
+/** `RedisVectorStore` numbers new keys from `num_docs` on, so a count that is too low would overwrite documents. */
+function numbered() {
+  const store = new RedisVectorStore(embeddings, { redisClient: client, indexName: "numbered" });
+  const numbers = (from, count) => Array.from({ length: count }, (_, at) => from + at);
+  async function add(from, count) {
+    const added = numbers(from, count);
+    const documents = added.map((number) => ({ pageContent: `${number}`, metadata: {} }));
+    await store.addVectors(
+      added.map((number) => [1, number]),
+      documents,
+    );
+  }
+  async function expectKept(count) {
+    const stored = await Promise.all(
+      numbers(0, count).map((number) => client.hGet(`doc:numbered:${number}`, "content")),
+    );
+    deepEqual(stored, numbers(0, count).map(String));
+    deepEqual(Number((await client.ft.info("numbered")).numDocs), count);
+  }
+  async function addAroundAlter(from, field) {
+    await add(from, 900);
+    await client.ft.alter("numbered", { [field]: "TAG" });
+    for (const step of numbers(0, 20)) await add(from + 900 + step * 5, 5);
+    await expectKept(from + 1000);
+  }
+  return {
+    write: () => addAroundAlter(0, "first"),
+    check: () => expectKept(1000),
+    change: () => addAroundAlter(1000, "second"),
+  };
+}
+
+const JOBS = { langgraph, langchain, fluent, numbered, hashes: () => objects("HASH"), json: () => objects("JSON") };
 const [steps, ...names] = process.argv.slice(2);
 for (const name of names) {
   const job = await JOBS[name]();

@@ -46,6 +46,8 @@ async def copy(reader, writer):
         while chunk := await reader.read(65536):
             writer.write(chunk)
             await writer.drain()
+    except ConnectionResetError:
+        pass  # Jedis closes its connections with a reset.
     finally:
         writer.close()
 
