@@ -1,6 +1,6 @@
 import { latin1, SLOT_COUNT } from "sherd/core/base";
 import { ADMISSION_LIMITS } from "sherd/core/execution/admission";
-import { DirtySlots, LocalIndex, Marks, OldRows, Task } from "sherd/core/execution/indexing";
+import { DirtySlots, LocalIndex, Marks, OldRows, ShardSearch, Task } from "sherd/core/execution/indexing";
 import { DocumentSource, SEARCH, ShardStateMachine } from "sherd/core/execution/state-machine";
 import { ReadServer } from "sherd/core/replication/replica";
 import { DeadSet, SegmentBuilder } from "sherd/core/segments";
@@ -121,14 +121,22 @@ const delayedSlices: Sabotage = {
   },
 };
 
-/** Each document that an index reads ends a time slice. */
-const slowReads: Sabotage = {
+/** A search pauses for many time slices after its first steps, so that its results change after it has got its view. */
+const slowSearches: Sabotage = {
   ...delayedSlices,
-  ...patched(DocumentSource, ({ read }) => ({
-    read(slot, key, row, hashFields, expiry, use, oldPages) {
-      const outcome = (read<ReturnType<typeof use>>).call(this, slot, key, row, hashFields, expiry, use, oldPages);
-      this.workBytes += ADMISSION_LIMITS.sliceBytes;
-      return outcome;
+  ...patched(ShardSearch, ({ run }) => ({
+    *run() {
+      const work = run.call(this);
+      try {
+        for (let steps = 0; ; steps += 1) {
+          const step = work.next();
+          if (step.done === true) return step.value;
+          yield step.value;
+          for (let left = steps === 1 ? 20 : 0; left > 0; left -= 1) yield ADMISSION_LIMITS.sliceBytes;
+        }
+      } finally {
+        work.return(undefined as never);
+      }
     },
   })),
 };
@@ -231,14 +239,14 @@ const bugs: readonly Omit<Bug, "profile">[] = [
     name: "result-rows-unchecked",
     what: "a search returns the fields of a row that is newer than its view",
     make: () => both(versionsUnchecked(), oldRowsNotKept),
-    timing: () => slowReads,
+    timing: () => slowSearches,
     breaks: WRONG_RESULT,
   },
   {
     name: "old-pages-not-kept",
     what: "a search reads the old head row of a changed document, but its current pages",
     make: () => oldPagesNotKept,
-    timing: () => slowReads,
+    timing: () => slowSearches,
     breaks: WRONG_RESULT,
   },
   {

@@ -7,7 +7,12 @@ import {
   type Slot,
 } from "../base/index.ts";
 import { type NewEvent } from "../env/index.ts";
-import { type AdmissionControl, type LongSearches, type WorkMeter, WriteBudgets } from "../execution/admission/index.ts";
+import {
+  type AdmissionControl,
+  type LongSearches,
+  type WorkMeter,
+  WriteBudgets,
+} from "../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
 import type { ChangeComparison, ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";

@@ -35,7 +35,9 @@ import {
   LARGE_REPLY_LIMITS,
   type LargeReplyLimits,
   ReplyMemory,
-  WriteBudgets, LongSearches } from "../../../execution/admission/index.ts";
+  WriteBudgets,
+  LongSearches,
+} from "../../../execution/admission/index.ts";
 import {
   ABORTED,
   type CommandContext,
