@@ -12,6 +12,7 @@ import { lateFinishes } from "./function-bugs.ts";
 import { queryBugs, WRONG_RESULT } from "./query-bugs.ts";
 
 const SLICE_DELAY_MS = 12;
+const SEARCH_PAUSE_MS = 400;
 
 /** Changes what a getter of a class returns, until the result is called. */
 function changeGetter<Instance, Name extends keyof Instance>(
@@ -108,23 +109,26 @@ const both = (one: Sabotage, other: Sabotage): Sabotage => ({
   },
 });
 
-/** Each time slice of an index waits, so that writes are applied before it. */
-const delayedSlices: Sabotage = {
+/** Delays the time slices of indexes and searches. */
+const delaying = (delayMs: () => number): Sabotage => ({
   node(node, { world, process }) {
     const { admission } = node;
     const enqueue = admission.enqueue.bind(admission);
     admission.enqueue = (...args) =>
-      args[0] instanceof Task
-        ? world.after(SLICE_DELAY_MS, () => process.run(() => enqueue(...args)))
+      args[0] instanceof Task && delayMs() > 0
+        ? world.after(delayMs(), () => process.run(() => enqueue(...args)))
         : enqueue(...args);
     return node;
   },
-};
+});
 
-/** A search pauses for many time slices after its first steps, so that its results change after it has got its view. */
-const slowSearches: Sabotage = {
-  ...delayedSlices,
-  ...patched(ShardSearch, ({ run }) => ({
+/** Each time slice of an index waits, so that writes are applied before it. */
+const delayedSlices: Sabotage = delaying(() => SLICE_DELAY_MS);
+
+/** A search pauses after it has got its view, so that its results change before it reads them. */
+function slowSearches(): Sabotage {
+  let isPausing = false;
+  const pausing = patched(ShardSearch, ({ run }) => ({
     *run() {
       const work = run.call(this);
       try {
@@ -132,14 +136,20 @@ const slowSearches: Sabotage = {
           const step = work.next();
           if (step.done === true) return step.value;
           yield step.value;
-          for (let left = steps === 1 ? 20 : 0; left > 0; left -= 1) yield ADMISSION_LIMITS.sliceBytes;
+          if (steps !== 1 || !this.options.hasContent) continue;
+          yield (resume) => {
+            isPausing = true;
+            resume();
+            isPausing = false;
+          };
         }
       } finally {
         work.return(undefined as never);
       }
     },
-  })),
-};
+  }));
+  return { ...pausing, ...delaying(() => (isPausing ? SEARCH_PAUSE_MS : 0)) };
+}
 
 /** A round needs many time slices to learn that a key has been deleted, as if the cache kept missing it. */
 function slowDeletions(): Sabotage {
@@ -239,14 +249,16 @@ const bugs: readonly Omit<Bug, "profile">[] = [
     name: "result-rows-unchecked",
     what: "a search returns the fields of a row that is newer than its view",
     make: () => both(versionsUnchecked(), oldRowsNotKept),
-    timing: () => slowSearches,
+    timing: slowSearches,
+    profileChanges: { share: 0, targeted: {}, members: 0, network: "good", tinyLimits: 0 },
     breaks: WRONG_RESULT,
   },
   {
     name: "old-pages-not-kept",
     what: "a search reads the old head row of a changed document, but its current pages",
     make: () => oldPagesNotKept,
-    timing: () => slowSearches,
+    timing: slowSearches,
+    profileChanges: { share: 0, targeted: {}, members: 0, network: "good", tinyLimits: 0 },
     breaks: WRONG_RESULT,
   },
   {

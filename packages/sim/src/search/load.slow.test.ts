@@ -123,6 +123,22 @@ describe("a crowd of long searches", () => {
     },
   );
 
+  test("lets a long merge pass the searches that wait, and gives its permit back", () => {
+    const run = start({ longSearchesMax: 1, longMergeHits: 40 });
+    const [expected] = crowdOf(run, 1);
+    const { longSearches } = run.indexesOn().node.indexing;
+    const stages: string[] = [];
+    const leave = longSearches.leave.bind(longSearches);
+    longSearches.leave = (turn, nowMs) => {
+      stages.push(turn.stage);
+      leave(turn, nowMs);
+    };
+    expect(crowdOf(run, 8)).toEqual(times(8, () => expected));
+    expect(stages.filter((stage) => stage === "merge")).toHaveLength(8);
+    expect(stages.indexOf("merge")).toBeLessThanOrEqual(2);
+    expect(longSearches.size).toBe(0);
+  });
+
   test("holds up no short search", () => {
     const run = start({});
     const crowd = times(150, () => run.post(["FT.SEARCH i * LIMIT 0 40"]));
@@ -197,6 +213,14 @@ describe("a build", () => {
     release();
     run.waitUntil("the build", () => run.indexesOn().isReady);
     expect(run.count()).toBe("[[0]]");
+  });
+
+  test("after FT.ALTER holds up FT.DROPINDEX DD, which keeps the documents with an invalid new field", () => {
+    const { run, release } = altered("u NUMERIC");
+    const drop = run.post(["FT.DROPINDEX i DD"]);
+    run.runFor(500);
+    release();
+    expect([drop.wait(), run.ask("DBSIZE")]).toEqual([["OK"], "30"]);
   });
 
   test("after FT.ALTER leaves the old fields searchable after a restart", () => {

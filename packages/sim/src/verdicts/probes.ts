@@ -26,6 +26,14 @@ const EXEMPT_PROBES: Partial<Record<CoverageProbe, Exemption>> = {
     reason: "One iteration would have to change 8 MiB of key names.",
     testedIn: "core/node/key-changes/change-sender.test.ts",
   },
+  "index: search refused under overload": {
+    reason: "A search would have to wait for its turn for most of its 30 s.",
+    testedIn: "../../sim/src/search/load.slow.test.ts",
+  },
+  "index: search waits for memory": {
+    reason: "The searches of a node would have to hold 1 GiB.",
+    testedIn: "../../sim/src/search/load.slow.test.ts",
+  },
   "store: duplicate chunk": {
     reason: "A chunk is resent only if it was being written when the transfer was interrupted.",
     testedIn: "core/storage/store/snapshot.slow.test.ts",

@@ -52,6 +52,7 @@ def check():
     best = nearest(FOOD)[0]
     expect((best.content, best.meta), (TEXTS["nuts"], {"user": "ann", "year": 2019}))
     expect_close(sum(x * y for x, y in zip(best.embedding, embed(best.content))), 1)
+    expect_close(best.score, distance(FOOD, TEXTS["nuts"]))
     expect(ids(nearest(PET)), ["cat", "dog"])
     expect(ids(nearest(PET, where(("user", "==", "ann"), ("year", "<", 2021)))), ["dog", "nuts"])
     expect(sorted(ids(store.filter_documents())), sorted(TEXTS))

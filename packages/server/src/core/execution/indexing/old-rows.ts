@@ -45,6 +45,7 @@ const pageIdOf = (slot: Slot, name: Uint8Array): string => `${hashSlotOf(slot)} 
  * disk, and so has no effect on a write.
  */
 export class OldRows {
+  bytes = 0;
   readonly #keyspace: Pick<Keyspace, "cachedRow" | "cachedPage">;
   readonly #resources: IndexResources;
   /** They are in the order of time, and each has a view. */
@@ -129,27 +130,42 @@ export class OldRows {
       const kept = last?.pages.get(id);
       if (kept === undefined || generations.some(({ valueIds }) => valueIds.has(kept.valueId))) continue;
       last?.pages.delete(id);
-      this.#charge(last as Generation, -kept.bytes);
+      this.#count(last as Generation, -kept.bytes);
+    }
+    this.#trim(1);
+  }
+
+  /** Some new pages may turn out to belong to other values, so they may exceed the limit until `settle`. */
+  #charge(generation: Generation, bytes: number): void {
+    this.#count(generation, bytes);
+    this.#trim(this.#newPages.length > 0 ? 2 : 1);
+  }
+
+  /** Beyond the node's limit, the replica that holds most loses the rows of its oldest views. */
+  #trim(factor: number): void {
+    const resources = this.#resources;
+    while (resources.oldRowBytes > factor * resources.limits.oldRowBytesMax) {
+      coverageProbe("index: old rows overflow");
+      [...resources.oldRowHolders].reduce((one, other) => (other.bytes > one.bytes ? other : one)).dropOldest();
     }
   }
 
-  /** Beyond the node's limit, the oldest views lose their rows. They must then begin again if a result has changed. */
-  #charge(generation: Generation, bytes: number): void {
-    const resources = this.#resources;
-    this.#count(generation, bytes);
-    while (bytes > 0 && resources.oldRowBytes > resources.limits.oldRowBytesMax && this.#generations.length > 0) {
-      coverageProbe("index: old rows overflow");
-      const oldest = this.#generations.shift() as Generation;
-      this.#count(oldest, -oldest.bytes);
-      oldest.rows.clear();
-      oldest.pages.clear();
-    }
+  /** The views must then begin again if a result has changed. */
+  dropOldest(): void {
+    const oldest = this.#generations.shift() as Generation;
+    this.#count(oldest, -oldest.bytes);
+    oldest.rows.clear();
+    oldest.pages.clear();
   }
 
   #count(generation: Generation, bytes: number): void {
+    const resources = this.#resources;
     generation.bytes += bytes;
-    this.#resources.oldRowBytes += bytes;
-    this.#resources.searchBytes += bytes;
+    this.bytes += bytes;
+    resources.oldRowBytes += bytes;
+    resources.searchBytes += bytes;
+    if (this.bytes > 0) resources.oldRowHolders.add(this);
+    else resources.oldRowHolders.delete(this);
   }
 
   /** The generation before takes over what its views still need, so the memory depends only on the open views. */

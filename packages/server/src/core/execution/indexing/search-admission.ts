@@ -97,7 +97,7 @@ export class SearchAdmission implements SearchMemory, Turn {
   *#runWhileShort<Result>(work: Work<Result>): Work<Result | typeof POSTPONED> {
     const { longSearches, limits } = this.#node.indexing;
     try {
-      for (const before = this.#share.fullSlices; this.#share.fullSlices - before < SHORT_SLICES_MAX; ) {
+      for (const before = this.#share.usedSlices; this.#share.usedSlices - before < SHORT_SLICES_MAX; ) {
         const step = work.next();
         if (step.done === true) return step.value;
         yield step.value;

@@ -2,10 +2,10 @@ import type { Env } from "../../env/index.ts";
 import { Stemmers } from "../../search/index.ts";
 import { newVectorKernel, type VectorKernel } from "../../segments/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
+import { LongSearches } from "../admission/index.ts";
 import type { ExceptionHandler } from "../commands/index.ts";
 import type { DocumentSource } from "../state-machine/index.ts";
 import { INDEX_LIMITS, type IndexLimits } from "./limits.ts";
-import { LongSearches } from "../admission/index.ts";
 import { Permits } from "./permits.ts";
 import type { SharedScans } from "./shared-scans.ts";
 import { TailBudget } from "./tail-budget.ts";
@@ -44,6 +44,8 @@ export class IndexResources implements IndexingCounts {
   searchBytes = 0;
   /** The part of `searchBytes` that `OldRows` holds. */
   oldRowBytes = 0;
+  /** The replicas that have old rows. */
+  readonly oldRowHolders: Set<{ readonly bytes: number; dropOldest(): void }> = new Set();
   restarts = 0;
   pausedMs = 0;
   discards = 0;

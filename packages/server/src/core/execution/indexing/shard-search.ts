@@ -32,6 +32,7 @@ import {
   encodeResultInSteps,
   encodeShardResult,
   fieldExpiryOf,
+  hasPages,
   type Moment,
   SEARCH_MS_MAX,
   type SearchProgress,
@@ -165,6 +166,7 @@ export class ShardSearch {
         for (let left = EXPIRY_WAIT_TICKS; left > 0; left -= 1) yield (resume) => shard.nextTick(resume);
         continue;
       }
+      if (index.isBuilding && this.admission.startMs !== undefined) continue;
       coverageProbe("index: search restarts");
       shard.node.indexing.restarts += 1;
       if (!index.isStopped && shard.indexNamed(this.options.index) === defined) attempts += 1;
@@ -175,7 +177,7 @@ export class ShardSearch {
   /** The index from before FT.ALTER serves the searches that cannot see an added field. */
   #chooseIndex(defined: LocalIndex): LocalIndex {
     const old = this.#shard.predecessorOf(defined);
-    if (old === undefined) return defined;
+    if (old === undefined || this.#request.needsCurrentIndex === true) return defined;
     const compiled = this.#compile(defined);
     const plan = planHits(compiled, this.options, this.#request);
     if (needsFieldsFrom(old.schema.fields.length, defined.schema, compiled, plan, this.#request)) return defined;
@@ -202,6 +204,8 @@ export class ShardSearch {
   /** Returns undefined if the search must begin again. */
   *#attempt(indexes: Indexes): Work<SearchOutcome | undefined> {
     const { admission } = this;
+    // The build has begun while the search waited for its turn, which it must not hold for that long.
+    if (indexes.index.isBuilding && admission.startMs !== undefined) return undefined;
     const held: Held = {};
     try {
       admission.reserve(COMPILED_BYTES_FACTOR * this.#argumentBytes);
@@ -363,7 +367,8 @@ export class ShardSearch {
       // A cleared or swapped database stops the index. The cleanup after a move deletes pages before their head row.
       const isOwned = !index.isStopped && !source.ownership.excludes(slot);
       // For the same reason, an old row may lack its pages after any move.
-      const old = source.ownership.report === moment.slots ? oldRows.row(key) : undefined;
+      const kept = oldRows.row(key);
+      const old = kept && (source.ownership.report === moment.slots || !hasPages(kept)) ? kept : undefined;
       const row = isOwned ? (old ?? source.rowOfType(slot, key, index.schema.keyType, true)) : null;
       if (row === undefined) return MISSED;
       state.isWhole &&= row?.version === version;

@@ -51,7 +51,7 @@ export class ShardSearches {
       return this.#deliver(id, known, known.outcome);
     }
     if (this.#searches.size >= SEARCHES_MAX) return done({ reply: TOO_MANY_SEARCHES });
-    const polled: Polled = { done, sinceMs, client: undefined, fullSlices: 0 };
+    const polled: Polled = { done, sinceMs, client: undefined, usedSlices: 0 };
     // The arguments may be views of a buffer that is reused once the first poll has its reply.
     const work = this.#run(polled, request, args.map(smallCopy), clockMs);
     const replyTo = (error: unknown): Reply =>

@@ -19,3 +19,19 @@ test("long work takes only two time slices of an iteration, however many tasks t
     expect([nowMs, task.hasEnded]).toEqual([6 * tasks, false]);
   }
 });
+
+test("the work between waits counts towards a task's time slices", () => {
+  let nowMs = 0;
+  function* waiting(): Work {
+    for (let waits = 0; waits < 12; waits += 1) {
+      nowMs += 1;
+      yield (resume) => resume();
+    }
+  }
+  const env = { monotonicMs: () => nowMs, requestIteration: () => undefined };
+  const admission = new AdmissionControl({ env, store: { memtableBytes: 0, flush: () => undefined } });
+  const share = { client: undefined, usedSlices: 0 };
+  const task = new Task({ env, admission }, waiting(), expect.unreachable as () => void, share);
+  while (!task.hasEnded) admission.runIteration();
+  expect(share.usedSlices).toBeCloseTo(4);
+});

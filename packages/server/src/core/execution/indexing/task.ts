@@ -16,8 +16,8 @@ export interface TaskServices {
 export interface TimeShare {
   /** Tasks with the same client get their time slices in turns, and together as much time as any other client. Without one, the task is its own. */
   client: object | undefined;
-  /** The task counts the time slices that it has used up. */
-  fullSlices: number;
+  /** The task counts the time slices that it has used, also the parts before it waits. */
+  usedSlices: number;
 }
 
 /** Runs a coroutine in the time slices of admission control. */
@@ -75,7 +75,10 @@ export class Task implements ScheduledWork {
       const step = work.next();
       if (step.done === true) this.#work = undefined;
       if (step.done === true || this.#work === undefined) return;
-      if (typeof step.value !== "number") return step.value(this.#enqueue);
+      if (typeof step.value !== "number") {
+        this.#count(Math.max(bytes / admission.limits.sliceBytes, 1 - (endMs - env.monotonicMs()) / TIME_SLICE_MS));
+        return step.value(this.#enqueue);
+      }
       bytes += step.value;
       if (bytes - checkedBytes < CLOCK_CHECK_BYTES) continue;
       checkedBytes = bytes;
@@ -84,8 +87,12 @@ export class Task implements ScheduledWork {
       admission.shortenIteration(TIME_SLICE_MS);
       break;
     }
-    if (this.#share !== undefined) this.#share.fullSlices += 1;
+    this.#count(1);
     this.#enqueue();
+  }
+
+  #count(slices: number): void {
+    if (this.#share !== undefined) this.#share.usedSlices += Math.min(1, slices);
   }
 
   readonly #enqueue = (): void => {

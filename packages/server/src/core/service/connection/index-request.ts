@@ -1,6 +1,6 @@
 import { slot } from "../../base/index.ts";
 import { type CommandSpec, NIL, type Reply, searchCommands } from "../../execution/commands/index.ts";
-import { type IndexCaller, replyFormOf, withDefaultDialect } from "../indexes/index.ts";
+import { type IndexCaller, replyFormOf, withDefaultDialect, withoutDistanceAlias } from "../indexes/index.ts";
 import { checkReadOnly } from "../keyspace/index.ts";
 import { checkPermission, checkPrefixes } from "./checks/index.ts";
 import { InFlightRequest, SEVERAL_SHARDS } from "./requests/index.ts";
@@ -46,7 +46,9 @@ export class IndexRequest extends InFlightRequest {
   }
 
   get #searchArgs(): readonly Uint8Array[] {
-    return withDefaultDialect(this.args, this.#shared.settings.searchDialect);
+    const args = withDefaultDialect(this.args, this.#shared.settings.searchDialect);
+    const expectsValkeySearch = replyFormOf(this.#client) !== this.#client.resp;
+    return expectsValkeySearch && this.spec === searchCommands.search ? withoutDistanceAlias(args) : args;
   }
 
   #startAggregate(done: (reply: Reply) => void): void {

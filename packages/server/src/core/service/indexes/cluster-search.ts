@@ -49,6 +49,7 @@ export interface SearchPlan extends Page {
   readonly tagsOf?: string;
   readonly needsAll?: boolean;
   readonly marksJsonTypes?: boolean;
+  readonly needsCurrentIndex?: boolean;
   readonly timeoutMs: number;
   readonly buildWaitMs: number;
   /** When the timeout began, if that was before the search. */
@@ -165,8 +166,9 @@ export class ClusterSearch {
 
   #poll(round: Round, shard: GroupId, slot: number): void {
     const { from, to } = round.pending.get(shard) as Window;
-    const { measures = [], tagsOf, needsAll, marksJsonTypes } = this.#plan;
-    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, needsAll, marksJsonTypes };
+    const { measures = [], tagsOf, needsAll, marksJsonTypes, needsCurrentIndex } = this.#plan;
+    const flags = { needsAll, marksJsonTypes, needsCurrentIndex };
+    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, ...flags };
     const args = [SEARCH_REQUEST_CODEC.encode(request), ...this.#plan.args];
     const complete = (reply: Reply): void => {
       if (!this.#awaits(round)) return;

@@ -359,6 +359,17 @@ test("valkey-glide gets the arrays of RESP2, although it speaks RESP3", () => {
 });
 
 test.each([
+  ["GlidePySync", "__v_score"],
+  ["redis-py", "score"],
+])("%s gets a distance with an alias under the name %s", (library, name) => {
+  const { client, node } = indexedWorld(0, { manual: true });
+  for (const line of ["HELLO 3", `CLIENT SETINFO LIB-NAME ${library}`]) ask(client, line);
+  client.pipeline("FT.SEARCH i * RETURN 6 n AS m __v_score AS score".split(" "));
+  const { args } = node.waiting.find(({ spec }) => spec === SEARCH)!;
+  expect(args.slice(-6).map((arg) => Buffer.from(arg).toString())).toEqual(["n", "AS", "m", "__v_score", "AS", name]);
+});
+
+test.each([
   [1, "*", [], 1],
   [2, "*", [], 2],
   [2, "*", ["DIALECT", "1"], 1],

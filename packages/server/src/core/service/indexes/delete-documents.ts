@@ -63,6 +63,8 @@ export class DocumentDeletion {
       count: Number.POSITIVE_INFINITY,
       isDescending: false,
       hasContent: false,
+      // A document that an added field makes invalid must stay.
+      needsCurrentIndex: true,
       timeoutMs: SEARCH_MS_MAX,
       buildWaitMs: BUILD_WAIT_MS,
       newReply: (total) => ({ add: ({ key }) => void keys.push(key), finish: () => integer(total) }),

@@ -14,7 +14,7 @@
  * order (`connection` does).
  */
 export type { IndexCaller } from "./caller.ts";
-export { replyFormOf, withDefaultDialect } from "./conventions.ts";
+export { replyFormOf, withDefaultDialect, withoutDistanceAlias } from "./conventions.ts";
 export { amendCommand, dropCommand } from "./definitions.ts";
 export { Indexes } from "./indexes.ts";
 export { Round } from "./round.ts";

@@ -40,21 +40,22 @@ export interface SearchRequest {
   readonly needsAll?: boolean | undefined;
   /** As in `SearchOptions`. Release 0.8.0 neither sends nor reads this. */
   readonly marksJsonTypes?: boolean | undefined;
+  /** The index from before FT.ALTER must not answer. Release 0.8.0 has no such index. */
+  readonly needsCurrentIndex?: boolean | undefined;
 }
 
 const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
 const readText = (input: ByteReader): string => latin1(input.block());
 
 export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
-  (out, { id, contentFrom, contentTo, measures = [], tagsOf, needsAll = false, marksJsonTypes = false }) => {
+  (out, { id, contentFrom, contentTo, measures = [], tagsOf, ...flags }) => {
     writeText(out, id);
     out.u32(contentFrom);
     out.u32(contentTo);
     writeList(out, measures, writeText);
     writeFlag(out, tagsOf !== undefined);
     if (tagsOf !== undefined) writeText(out, tagsOf);
-    writeFlag(out, needsAll);
-    writeFlag(out, marksJsonTypes);
+    for (const flag of [flags.needsAll, flags.marksJsonTypes, flags.needsCurrentIndex]) writeFlag(out, flag === true);
   },
   (input) => ({
     id: readText(input),
@@ -64,6 +65,7 @@ export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
     tagsOf: readFlag(input) ? readText(input) : undefined,
     needsAll: readFlag(input),
     marksJsonTypes: input.remaining > 0 && readFlag(input),
+    needsCurrentIndex: input.remaining > 0 && readFlag(input),
   }),
 );
 
