@@ -63,7 +63,8 @@ test("while expiry is suspended, a search shows expired keys and fields, but no 
 
 test("a search waits for a prepared batch, which keeps a locked key from expiring", () => {
   const run = new SearchScenario({ cluster: { shards: 2 } });
-  run.ask(CREATE, "HSET d:{a} t a", "PEXPIRE d:{a} 300");
+  // The coordinator caches the key, so that the first batch of the next transaction commits.
+  run.ask(CREATE, "MULTI", "HSET d:{a} t a", "PEXPIRE d:{a} 300", "DEL d:{b}", "EXEC");
   run.runFor(50);
   const { routing } = run.host.node!.components;
   const route = routing.route.bind(routing);
