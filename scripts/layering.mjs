@@ -157,6 +157,7 @@ const mayImport = {
   ],
   "connection/checks": ["commands", "acl", "pubsub", "connection/requests", "connection/state"],
   "connection/handlers": [
+    "indexes",
     "commands",
     "cluster",
     "acl",

@@ -135,7 +135,7 @@ test.each([
   run.fill(100, `t ${"x".repeat(bytes)}`);
   expect(run.count()).toBe("[[100]]");
   const indexes = run.indexesOn();
-  for (let at = 0; at < 100; at += 1) indexes.changed(slot(0), latin1Bytes(`d:new${at}`));
+  for (let at = 0; at < 100; at += 1) indexes.changed(slot(0), latin1Bytes(`d:new${at}`), undefined);
   expect(indexes.slowsWrites).toBe(slows);
 });
 

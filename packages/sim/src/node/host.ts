@@ -86,7 +86,7 @@ export interface HostProxy {
   readonly nodeChanges: number;
   /** It replaces the cluster's `ordered-pipelines`. */
   readonly orderedPipelines: "no" | "slot" | undefined;
-  accept(socket: ClientSocket): Pick<Connection, "onData" | "onClose"> | undefined;
+  accept(socket: ClientSocket): Pick<Connection, "onData" | "onEnd" | "onClose"> | undefined;
 }
 
 /** Placeholder values for INFO, which simulated clients never send. */

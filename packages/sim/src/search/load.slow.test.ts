@@ -139,6 +139,17 @@ describe("a crowd of long searches", () => {
     expect(longSearches.size).toBe(0);
   });
 
+  test("gives up its places when its clients disconnect", () => {
+    const run = start({});
+    const crowd = times(150, () => run.post(["FT.SEARCH i * LIMIT 0 40"]));
+    run.runFor(5_000);
+    const { longSearches } = run.indexesOn().node.indexing;
+    expect(longSearches.size).toBeGreaterThan(100);
+    for (const { connection } of crowd) connection.end();
+    run.runFor(2_000);
+    expect(longSearches.size).toBeLessThanOrEqual(2);
+  });
+
   test("holds up no short search", () => {
     const run = start({});
     const crowd = times(150, () => run.post(["FT.SEARCH i * LIMIT 0 40"]));

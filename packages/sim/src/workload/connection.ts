@@ -29,7 +29,7 @@ export class ClientConnection {
   readonly #random: Random;
   readonly #handler: ConnectionHandler;
   readonly #replies: RespReplyParser = new RespReplyParser();
-  #served: Pick<Connection, "onData" | "onClose"> | undefined;
+  #served: Pick<Connection, "onData" | "onEnd" | "onClose"> | undefined;
   #broken = false;
   /** The arrival time of the last chunk in each direction. Later chunks must not overtake it. */
   #toServerMs = 0;
@@ -101,6 +101,11 @@ export class ClientConnection {
   close(): void {
     this.#broken = true;
     this.#toServer(() => this.#served?.onClose());
+  }
+
+  /** Closes only the client's side. A node sees the same when a process closes a socket that has no unread data. */
+  end(): void {
+    this.#toServer(() => this.#served?.onEnd());
   }
 
   #break(): void {

@@ -13,9 +13,9 @@
 export { AdmissionControl } from "./admission-control.ts";
 export type { ScheduledWork } from "./fair-queue.ts";
 export * from "./limits.ts";
+export { LongSearches, type LongSearchLimits, type Turn, tooManyLongSearches } from "./long-searches.ts";
 export * from "./reply-memory.ts";
 export { PERMIT_WAIT_MS_MAX, type PermitRequest, Semaphore } from "./semaphore.ts";
 export { SlicedTasks, SOCKET_WORK_BYTES, type Task } from "./sliced-tasks.ts";
 export { WorkMeter } from "./work-meter.ts";
 export { type AdmittedWrite, BUDGET_TICKS, WriteBudget, WriteBudgets } from "./write-budgets.ts";
-export { type LongSearchLimits, LongSearches, type Turn, tooManyLongSearches } from "./long-searches.ts";

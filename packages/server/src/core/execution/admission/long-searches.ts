@@ -2,6 +2,8 @@ import { coverageProbe } from "../../base/index.ts";
 
 /** The weight of the latest turn in the average duration. */
 const AVERAGE_WEIGHT: number = 1 / 8;
+/** A client that has closed its side of the connection has probably gone, so its search waits only this long. */
+const UNWANTED_WAIT_MS = 1_000;
 
 /** A shard searches its index. Then the client's node merges the shards' results, and runs an aggregation's pipeline. */
 type Stage = "shard" | "merge";
@@ -11,6 +13,8 @@ export interface Turn {
   readonly stage: Stage;
   /** When the turn got its permit. */
   startMs: number | undefined;
+  /** The client has closed its side of the connection. */
+  mayBeUnwanted(): boolean;
   /** It is called when the turn gets its permit, and when it becomes the oldest. */
   wake(): void;
 }
@@ -70,7 +74,9 @@ export class LongSearches {
    * waits for at least a quarter of the timeout, because a client that is refused at once only asks again.
    */
   isOverdue(turn: Turn, waitedMs: number, timeoutMs: number): boolean {
-    if (turn.startMs !== undefined || waitedMs < timeoutMs / 4) return false;
+    if (turn.startMs !== undefined) return false;
+    if (waitedMs >= UNWANTED_WAIT_MS && turn.mayBeUnwanted()) return true;
+    if (waitedMs < timeoutMs / 4) return false;
     const { shard, merge } = this.#averageMs;
     const neededMs = turn.stage === "merge" ? 1.5 * merge : Math.max(timeoutMs / 4, 2 * (shard + merge));
     return timeoutMs - waitedMs <= neededMs;

@@ -7,7 +7,6 @@ import {
   type SegmentBuilder,
   type SegmentOptions,
   type SegmentState,
-  type Wait,
   type Work,
   withoutKeys,
   withoutSlots,
@@ -21,8 +20,8 @@ import { type LoadedIndex, Manifest } from "./manifest.ts";
 import { type JournalPosition, Marks } from "./marks.ts";
 import { Permits } from "./permits.ts";
 import { readDocuments } from "./read-documents.ts";
-import { type ListedSegment, releaseAll, SegmentList } from "./segment-list.ts";
-import type { IndexedShard } from "./services.ts";
+import { releaseAll, SegmentList } from "./segment-list.ts";
+import type { ScannedShard } from "./shared-scans.ts";
 import { scanStep } from "./slot-scan.ts";
 import { Task } from "./task.ts";
 import { type ViewRequest, ViewRequests } from "./view-requests.ts";
@@ -63,7 +62,7 @@ export class LocalIndex {
   readonly progress: BuildProgress;
   readonly shortSearches: Permits = new Permits(SHORT_SEARCHES_MAX);
   isStopped = false;
-  readonly #shard: IndexedShard;
+  readonly #shard: ScannedShard;
   readonly #onError: (error: unknown) => void;
   readonly #marks: Marks;
   readonly #slots: DirtySlots = new DirtySlots();
@@ -91,7 +90,7 @@ export class LocalIndex {
   #hasOldMarks = false;
 
   constructor(
-    shard: IndexedShard,
+    shard: ScannedShard,
     schema: Schema,
     root: IndexRoot,
     origin: LoadedIndex | BuildCause,
@@ -432,7 +431,7 @@ export class LocalIndex {
       // A waiting search may have paused applying. Leaders propose nothing during a backlog, which bounds it then.
       for (this.#maintain(); this.#isBacklogged && !this.#requests.holdsApplying; this.#maintain()) {
         coverageProbe("index: indexing waits for the tail to be written");
-        yield this.#awaitProgress;
+        yield (resume) => this.#awaitProgress(resume);
       }
       yield* this.#commit();
     }
@@ -440,15 +439,15 @@ export class LocalIndex {
     for (this.#maintain(); this.#batch.isBlocked; this.#maintain()) {
       coverageProbe("index: indexing waits for the node's budget");
       tailBudget.wakeWithRoom(this);
-      yield this.#awaitProgress;
+      yield (resume) => this.#awaitProgress(resume);
       // The tail's share shrinks when other indexes get tails.
       if (this.#isBatchFull) yield* this.#commit();
     }
   }
 
-  readonly #awaitProgress: Wait = (resume) => {
+  #awaitProgress(resume: () => void): void {
     this.#onProgress = resume;
-  };
+  }
 
   *#commitForSearches(): Work {
     this.#requests.cut();

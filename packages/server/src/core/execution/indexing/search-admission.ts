@@ -26,6 +26,8 @@ export class SearchAdmission implements SearchMemory, Turn {
   readonly stage = "shard";
   startMs: number | undefined;
   bytes = 0;
+  /** The latest poll sets this. */
+  isClientHalfClosed = false;
   readonly #node: IndexingNode;
   readonly #share: TimeShare;
   readonly #arrivalMs: number;
@@ -33,11 +35,11 @@ export class SearchAdmission implements SearchMemory, Turn {
   #hasJoined = false;
   #resume: (() => void) | undefined;
 
-  /** `timeoutMs` counts from now. `share` is that of the search's task. */
-  constructor(node: IndexingNode, timeoutMs: number, share: TimeShare) {
+  /** `waitedMs` is the part of `timeoutMs` that has passed. `share` is that of the search's task. */
+  constructor(node: IndexingNode, timeoutMs: number, waitedMs: number, share: TimeShare) {
     this.#share = share;
     this.#node = node;
-    this.#arrivalMs = node.env.monotonicMs();
+    this.#arrivalMs = node.env.monotonicMs() - waitedMs;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -138,6 +140,10 @@ export class SearchAdmission implements SearchMemory, Turn {
   /** A search with a permit is ended only by its client's node. */
   #isOverdue(nowMs: number): boolean {
     return this.#node.indexing.longSearches.isOverdue(this, nowMs - this.#arrivalMs, this.#timeoutMs);
+  }
+
+  mayBeUnwanted(): boolean {
+    return this.isClientHalfClosed;
   }
 
   wake(): void {

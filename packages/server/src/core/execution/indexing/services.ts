@@ -7,7 +7,6 @@ import type { ExceptionHandler } from "../commands/index.ts";
 import type { DocumentSource } from "../state-machine/index.ts";
 import { INDEX_LIMITS, type IndexLimits } from "./limits.ts";
 import { Permits } from "./permits.ts";
-import type { SharedScans } from "./shared-scans.ts";
 import { TailBudget } from "./tail-budget.ts";
 import type { TaskServices } from "./task.ts";
 
@@ -85,7 +84,6 @@ export interface IndexedShard {
   readonly node: IndexingNode;
   readonly keyspace: Keyspace;
   readonly source: DocumentSource;
-  readonly scans: Pick<SharedScans, "request" | "withdraw">;
   /** Lets the replica propose and apply entries, for which it may have waited. */
   wake(): void;
 }

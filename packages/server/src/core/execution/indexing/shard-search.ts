@@ -31,7 +31,6 @@ import { array, bulk, noEffectError, type Reply, slotOfKey } from "../commands/i
 import {
   encodeResultInSteps,
   encodeShardResult,
-  fieldExpiryOf,
   hasPages,
   type Moment,
   SEARCH_MS_MAX,
@@ -127,7 +126,12 @@ export class ShardSearch {
     this.#shard = shard;
     this.#request = request;
     this.options = { ...parseSearchOptions(args), marksJsonTypes: request.marksJsonTypes };
-    this.admission = new SearchAdmission(shard.node, this.options.timeoutMs ?? SEARCH_MS_MAX, share);
+    this.admission = new SearchAdmission(
+      shard.node,
+      this.options.timeoutMs ?? SEARCH_MS_MAX,
+      request.waitedMs ?? 0,
+      share,
+    );
     this.#argumentBytes = args.reduce((sum, { length }) => sum + length + ARGUMENT_BYTES, 0);
     this.#clockMs = clockMs;
   }

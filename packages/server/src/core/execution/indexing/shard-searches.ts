@@ -46,6 +46,7 @@ export class ShardSearches {
     const sinceMs = node.env.monotonicMs();
     const known = this.#searches.get(id);
     if (known !== undefined) {
+      if (known.search !== undefined) known.search.admission.isClientHalfClosed = request.mayBeUnwanted === true;
       this.#reportProgress(known);
       Object.assign(known, { done, sinceMs });
       return this.#deliver(id, known, known.outcome);

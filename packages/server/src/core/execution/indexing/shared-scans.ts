@@ -19,6 +19,10 @@ export interface ScanRequest {
   done(keys: readonly ScannedKey[], end: KeyCursor): void;
 }
 
+export interface ScannedShard extends IndexedShard {
+  readonly scans: Pick<SharedScans, "request" | "withdraw">;
+}
+
 /** A cursor without a key is at the start of its slot. */
 export function compareCursors(one: KeyCursor, other: KeyCursor): number {
   if (one.slot !== other.slot || one.key === other.key) return one.slot - other.slot;

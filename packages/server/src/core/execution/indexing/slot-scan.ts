@@ -7,14 +7,13 @@ import type { Batch } from "./batch.ts";
 import type { DirtySlots } from "./dirty-slots.ts";
 import { PrefixSet } from "./prefix-set.ts";
 import { readDocuments } from "./read-documents.ts";
-import type { IndexedShard } from "./services.ts";
-import { compareCursors, type ScanRequest } from "./shared-scans.ts";
+import { compareCursors, type ScannedShard, type ScanRequest } from "./shared-scans.ts";
 
 /** The cost of testing a scanned key. */
 const KEY_COST = 64;
 
 export interface Scan {
-  readonly shard: IndexedShard;
+  readonly shard: ScannedShard;
   readonly schema: Schema;
   readonly seed: number;
   readonly slots: DirtySlots;

@@ -167,8 +167,9 @@ export class ClusterSearch {
   #poll(round: Round, shard: GroupId, slot: number): void {
     const { from, to } = round.pending.get(shard) as Window;
     const { measures = [], tagsOf, needsAll, marksJsonTypes, needsCurrentIndex } = this.#plan;
-    const flags = { needsAll, marksJsonTypes, needsCurrentIndex };
-    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, ...flags };
+    const flags = { needsAll, marksJsonTypes, needsCurrentIndex, mayBeUnwanted: this.#caller.mayBeUnwanted() };
+    const waitedMs = this.#deps.node.nowMs - this.#startMs;
+    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, waitedMs, ...flags };
     const args = [SEARCH_REQUEST_CODEC.encode(request), ...this.#plan.args];
     const complete = (reply: Reply): void => {
       if (!this.#awaits(round)) return;
@@ -261,7 +262,7 @@ export class ClusterSearch {
       if (!hasBegun) merges.add(task);
       hasBegun = true;
     };
-    this.#turn = { stage: "merge", startMs: undefined, wake };
+    this.#turn = { stage: "merge", startMs: undefined, mayBeUnwanted: this.#caller.mayBeUnwanted, wake };
     node.longSearches.join(this.#turn, node.nowMs);
   }
 

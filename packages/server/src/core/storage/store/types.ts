@@ -9,11 +9,13 @@
 import type { GroupId, Index, Level, PrefixId, ReplicaId, SherdError, Slot, SlotRange } from "../../base/index.ts";
 import type { IndexRoot } from "./indexes/index-root.ts";
 import type { SegmentFile } from "./indexes/segment-file.ts";
+import type { KeyObserver, RowObserver } from "./observers.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import type { Row, RowKind, RowMetadata } from "./row.ts";
 import type { KeyspaceSize } from "./size/keyspace-size.ts";
 import type { StoreStats } from "./stats.ts";
 
+export type { KeyObserver, RowObserver } from "./observers.ts";
 export type { StoreOptions } from "./options.ts";
 export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
 export type { StoreStats } from "./stats.ts";
@@ -143,28 +145,6 @@ export interface KeyspaceOwner {
    * they stay in the engine, and the next start serves what is readable.
    */
   onCorruption(error: SherdError): void;
-}
-
-/** Learns of every change to the keys and pages of a keyspace. */
-export interface RowObserver {
-  /** `name` is valid only during the call. */
-  changed(slot: Slot, name: Uint8Array, isPage: boolean): void;
-  /** Without a number, all databases are cleared. */
-  cleared(database: number | undefined): void;
-  /** The keyspace's owner calls this after a SWAPDB, with the clients' numbers. */
-  swapped?(one: number, other: number): void;
-}
-
-/** Learns which keys of a keyspace are about to change. A change of a value's pages always changes its head row too. */
-export interface KeyObserver {
-  /**
-   * `key` is valid only during the call. The observer may call `Keyspace.expiryOf`, `kindOf` and `cachedRow` for it.
-   * `row` is the new row, null for a deletion, and undefined for an edit in place.
-   */
-  changed(slot: Slot, key: Uint8Array, row: Row | null | undefined): void;
-  /** The observer may call `Keyspace.cachedPage` for the page, which has not changed yet. */
-  pageChanged(slot: Slot, name: Uint8Array): void;
-  cleared(database: number | undefined): void;
 }
 
 /** One of the numbered Redis databases of a keyspace. */

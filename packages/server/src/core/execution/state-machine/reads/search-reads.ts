@@ -42,20 +42,26 @@ export interface SearchRequest {
   readonly marksJsonTypes?: boolean | undefined;
   /** The index from before FT.ALTER must not answer. Release 0.8.0 has no such index. */
   readonly needsCurrentIndex?: boolean | undefined;
+  /** The client has closed its side of the connection. */
+  readonly mayBeUnwanted?: boolean | undefined;
+  /** How much of the search's timeout has passed. */
+  readonly waitedMs?: number | undefined;
 }
 
 const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
 const readText = (input: ByteReader): string => latin1(input.block());
 
 export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
-  (out, { id, contentFrom, contentTo, measures = [], tagsOf, ...flags }) => {
+  (out, { id, contentFrom, contentTo, measures = [], tagsOf, waitedMs = 0, ...flags }) => {
     writeText(out, id);
     out.u32(contentFrom);
     out.u32(contentTo);
     writeList(out, measures, writeText);
     writeFlag(out, tagsOf !== undefined);
     if (tagsOf !== undefined) writeText(out, tagsOf);
-    for (const flag of [flags.needsAll, flags.marksJsonTypes, flags.needsCurrentIndex]) writeFlag(out, flag === true);
+    for (const flag of [flags.needsAll, flags.marksJsonTypes, flags.needsCurrentIndex, flags.mayBeUnwanted])
+      writeFlag(out, flag === true);
+    out.f64(waitedMs);
   },
   (input) => ({
     id: readText(input),
@@ -66,6 +72,8 @@ export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
     needsAll: readFlag(input),
     marksJsonTypes: input.remaining > 0 && readFlag(input),
     needsCurrentIndex: input.remaining > 0 && readFlag(input),
+    mayBeUnwanted: input.remaining > 0 && readFlag(input),
+    waitedMs: input.remaining > 0 ? input.f64() : 0,
   }),
 );
 

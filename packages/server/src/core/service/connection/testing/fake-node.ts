@@ -34,9 +34,9 @@ import {
   AdmissionControl,
   LARGE_REPLY_LIMITS,
   type LargeReplyLimits,
+  LongSearches,
   ReplyMemory,
   WriteBudgets,
-  LongSearches,
 } from "../../../execution/admission/index.ts";
 import {
   ABORTED,
