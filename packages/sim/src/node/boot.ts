@@ -276,6 +276,7 @@ export class Boot {
       blockingReadsFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
       // A read counts as 0.01 ms. Without these reads, a miss starts a look-ahead, as it does on a slow disk.
       firstBlockingReadsMs: this.#options.random.stream("first reads").pick([0, 0, 0.025, 2]),
+      queueWindowJobs: this.#options.random.stream("queue window").pick([4, 16]),
     };
   }
 

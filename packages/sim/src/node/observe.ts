@@ -211,6 +211,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     get events() {
       return context.events;
     },
+    pops: context.pops,
     presenceOf: (slot, key) => context.presenceOf?.(slot, key),
     get(slot, key) {
       found = context.get(slot, key);

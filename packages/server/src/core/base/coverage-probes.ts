@@ -163,6 +163,7 @@ export const COVERAGE_PROBES = [
   "state machine: command pauses between steps",
   "state machine: command uses a blocking read",
   "state machine: look-ahead finds rows",
+  "state machine: queue is read ahead",
   "state machine: rows of a transaction were evicted",
   "state machine: transaction yields",
   "store: corrupt keyspace rewritten from memory",

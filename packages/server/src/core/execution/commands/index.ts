@@ -28,6 +28,7 @@
 export { abortCommand } from "../../storage/btree/index.ts";
 export { type AwaitedCommand, awaitReply, parseAwait } from "./awaited-command.ts";
 export { Packer, packer } from "./families/collections/packer.ts";
+export { peekQueue, type QueueEnd } from "./families/collections/queue-end.ts";
 export {
   type ConnectionState,
   LANE_REFUSALS,

@@ -16,6 +16,7 @@ import {
   type ExpirySuspension,
   type Fencing,
   type KeyHistory,
+  type PopObserver,
   type RowAccess,
   type RowChange,
 } from "./machinery/runtime/row-access.ts";
@@ -92,6 +93,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
   latin1(bytes: Uint8Array): string;
   /** Records the command's keyspace notifications. Undefined unless this replica sends them. */
   readonly events?: EventRecorder | undefined;
+  /** Learns of each element that is popped from a list or sorted set. Undefined unless the shard has had cache misses. */
+  readonly pops?: PopObserver | undefined;
   /** Clears or swaps whole databases. Only the coordinator has this, because only it can lock all shards. */
   readonly databases?: DatabaseChanges | undefined;
   /**

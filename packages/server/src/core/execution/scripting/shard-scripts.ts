@@ -91,10 +91,7 @@ export interface ScriptDependencies {
   readonly exceptions?: ExceptionHandler;
 }
 
-interface ShardScriptsDependencies extends Omit<ScriptDependencies, "onEffect"> {
-  /** A script that has had a cache miss still passes its writes on. The caller must then discard them in the end. */
-  readonly keepsWritesAfterMiss?: boolean;
-}
+type ShardScriptsDependencies = Omit<ScriptDependencies, "onEffect">;
 
 /** A script that a command has run. `text` is set if the command supplied the source. */
 interface ScriptUse {
@@ -320,7 +317,6 @@ export class ShardScripts implements Scripts {
       return rulesAt(overlay.level).masksReservedScriptErrors ? withoutReservedPrefix(reply) : reply;
     } finally {
       calls.end();
-      if (calls.missedCalls > 0 && this.#dependencies?.keepsWritesAfterMiss === true) overlay.commit();
     }
   }
 

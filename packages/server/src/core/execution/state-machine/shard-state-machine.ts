@@ -7,6 +7,7 @@ import type { ScriptDependencies } from "../scripting/index.ts";
 import { type AppliedState } from "./applied.ts";
 import { type ApplyResult, ENTRY_APPLIED, SUSPENDED, YIELDED } from "./apply-result.ts";
 import { APPLY_AHEAD_COMMANDS } from "./cache-misses/prefetcher.ts";
+import { QueueReadAhead } from "./cache-misses/queue-read-ahead.ts";
 import { RestartTracker } from "./cache-misses/restart-tracker.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, ShardFeature } from "./feature.ts";
@@ -80,6 +81,7 @@ export class ShardStateMachine implements StateMachine {
   #restarts: RestartTracker | undefined;
   /** Limits the blocking reads of the commands that `#restarts` does not allow any yet. It records no aborts. */
   readonly #firstReads: RestartTracker;
+  readonly #queues: QueueReadAhead;
   /** The parameter `mayBlock` of the running `apply`. */
   #mayBlock = false;
   /** The open entry's commands before this position have had the rows of their keys fetched. */
@@ -102,6 +104,8 @@ export class ShardStateMachine implements StateMachine {
     this.#commandOf = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#firstReads = new RestartTracker(env, undefined, limits.firstBlockingReadsMs ?? FIRST_BLOCKING_READS_MS);
+    this.#queues = new QueueReadAhead(env, this.#state, limits.queueWindowJobs);
+    keyspace.missObserver = this.#queues;
     this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#entryFeatures = this.#features.all.filter((feature) => "beginEntry" in feature || "endEntry" in feature);
@@ -244,6 +248,7 @@ export class ShardStateMachine implements StateMachine {
     for (const feature of this.#entryFeatures) feature.beginEntry?.(nowMs);
     const result = this.#applyCommands(entry, nowMs, replies, shouldYield, gate);
     this.#countExpired(replies);
+    this.#queues.run();
     if (result !== ENTRY_APPLIED) return result;
     this.#openIndex = NO_ENTRY;
     applied.logTimeMs = nowMs;

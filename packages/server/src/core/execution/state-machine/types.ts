@@ -43,6 +43,8 @@ export interface ShardLimits {
   readonly blockingReadsFromWorkBytes?: number | undefined;
   /** Overrides FIRST_BLOCKING_READS_MS. */
   readonly firstBlockingReadsMs?: number | undefined;
+  /** Overrides QUEUE_WINDOW_JOBS. */
+  readonly queueWindowJobs?: number | undefined;
   /** Overrides CPU_PREFETCH_SHARD_KEYS_MIN. */
   readonly cpuPrefetchShardKeysMin?: number | undefined;
 }

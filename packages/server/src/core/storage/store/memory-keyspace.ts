@@ -6,6 +6,7 @@ import {
   hashSlotOf,
   type Index,
   KEY_BYTES_MAX,
+  latin1,
   markFatal,
   type PrefixId,
   type ReplicaId,
@@ -30,6 +31,7 @@ import {
   type KeyObserver,
   type Keyspace,
   type KeyspaceOwner,
+  type MissObserver,
   NO_ROW,
   type Pins,
   type Row,
@@ -38,6 +40,9 @@ import {
   type RowObserver,
   type RowToFetch,
 } from "./types.ts";
+
+/** `MissObserver` learns of this many rows of a fetch. */
+const OBSERVED_MISSES_MAX = 8;
 
 /**
  * The rows of one replica. `Keyspace` documents the methods. This class only passes each call to the right part:
@@ -52,6 +57,7 @@ export class MemoryKeyspace implements Keyspace {
   /** Set while slots move to another shard, so that rows that change during the move are copied again. */
   observer: RowObserver | undefined;
   keyObserver: KeyObserver | undefined;
+  missObserver: MissObserver | undefined;
   readonly indexRoots: IndexRoot[] = [];
   readonly group: GroupId;
   readonly replica: ReplicaId;
@@ -162,6 +168,7 @@ export class MemoryKeyspace implements Keyspace {
   #loadBlocking(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, withValue: boolean): boolean {
     const policy = this.#blockingReads;
     if (policy === undefined || this.lifecycle.state !== "live") return false;
+    this.missObserver?.onMiss(slot, keyIndex === this.databases.forRead(slot)?.keyIndex ? latin1(name) : undefined);
     try {
       return this.#fetches.loadBlocking(keyIndex, hashSlotOf(slot), name, withValue, policy);
     } catch (error) {
@@ -208,6 +215,10 @@ export class MemoryKeyspace implements Keyspace {
     budget?: FetchBudget,
   ): void {
     assert(this.lifecycle.state !== "dropped", "a dropped keyspace is not read");
+    // Only speculative fetches have a budget.
+    if (priority !== "background" && budget === undefined)
+      for (const { slot, key, isPage } of rows.slice(0, OBSERVED_MISSES_MAX))
+        this.missObserver?.onMiss(slot, isPage === true ? undefined : key);
     this.#fetches.add(this, rows, done, priority, budget);
   }
 

@@ -22,3 +22,9 @@ export interface KeyObserver {
   pageChanged(slot: Slot, name: Uint8Array): void;
   cleared(database: number | undefined): void;
 }
+
+/** Learns of the rows for which commands wait. */
+export interface MissObserver {
+  /** `key` is undefined for a page. Of a large fetch, only the first rows are reported. It must not use the store. */
+  onMiss(slot: Slot, key: string | undefined): void;
+}

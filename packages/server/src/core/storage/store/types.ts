@@ -9,13 +9,13 @@
 import type { GroupId, Index, Level, PrefixId, ReplicaId, SherdError, Slot, SlotRange } from "../../base/index.ts";
 import type { IndexRoot } from "./indexes/index-root.ts";
 import type { SegmentFile } from "./indexes/segment-file.ts";
-import type { KeyObserver, RowObserver } from "./observers.ts";
+import type { KeyObserver, MissObserver, RowObserver } from "./observers.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import type { Row, RowKind, RowMetadata } from "./row.ts";
 import type { KeyspaceSize } from "./size/keyspace-size.ts";
 import type { StoreStats } from "./stats.ts";
 
-export type { KeyObserver, RowObserver } from "./observers.ts";
+export type { KeyObserver, MissObserver, RowObserver } from "./observers.ts";
 export type { StoreOptions } from "./options.ts";
 export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
 export type { StoreStats } from "./stats.ts";
@@ -307,6 +307,7 @@ export interface Keyspace {
   observer?: RowObserver | undefined;
   /** Set while the keyspace has search indexes. */
   keyObserver?: KeyObserver | undefined;
+  missObserver?: MissObserver | undefined;
 }
 
 /** A point-in-time view of a keyspace, as chunks to send to another replica. */

@@ -1,23 +1,15 @@
-import {
-  assert,
-  coverageProbe,
-  type GroupId,
-  LSNS_PER_ENTRY,
-  PREFETCH_ROWS_MAX,
-  SherdError,
-} from "../../../base/index.ts";
+import { coverageProbe, type GroupId, LSNS_PER_ENTRY, PREFETCH_ROWS_MAX, SherdError } from "../../../base/index.ts";
 import type { Env } from "../../../env/index.ts";
 import type { Entry } from "../../../raft/index.ts";
-import type { Keyspace, RowToFetch } from "../../../storage/store/index.ts";
+import type { RowToFetch } from "../../../storage/store/index.ts";
 import { type CommandSpec, Overlay, runCommand } from "../../commands/index.ts";
 import { type ScriptDependencies, type ScriptSources, ShardScripts } from "../../scripting/index.ts";
 import { EntryDecoder } from "../entry.ts";
 import { COMMAND_BASE_WORK_BYTES } from "../limits/limits.ts";
-import type { CommandKeyspace } from "../pages/shard-pages.ts";
-import { RowContext } from "../rows/row-context.ts";
-import type { Counts } from "../rows/row-lookups.ts";
+import type { RowContext } from "../rows/row-context.ts";
 import type { CommandState } from "../running/command-state.ts";
 import { ShardLibraries } from "../running/shard-libraries.ts";
+import { beginAtPresent, readOnlyContextOf, refuseWrite } from "./read-only-context.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -31,37 +23,6 @@ const COMMAND_WORK_BYTES_MAX = 2 * MIB;
 const COMMAND_ARGUMENTS_MAX = 1_024;
 /** The work that is worth doing to save one wait for the engine, with its iteration and restart. */
 const WORK_BYTES_PER_ROW = 512 * KIB;
-
-function refuseWrite(): never {
-  assert(false, "a look-ahead writes only to its overlay");
-}
-
-/** Nothing changes during a look-ahead, so its views of rows need not be shared. */
-const readOnlyViewOf = (keyspace: Keyspace): CommandKeyspace => ({
-  get: (slot, key) => keyspace.get(slot, key, false),
-  page: (slot, name) => keyspace.page(slot, name, false),
-  metadata: (slot, key) => keyspace.metadata(slot, key),
-  kindOf: (slot, key) => keyspace.kindOf(slot, key),
-  expiryOf: (slot, key) => keyspace.expiryOf(slot, key),
-  accessCountOf: (key) => keyspace.accessCountOf(key),
-  system: (name) => keyspace.system(name),
-  lastAddress: 0,
-  bufferAt: refuseWrite,
-  share: refuseWrite,
-  put: refuseWrite,
-  delete: refuseWrite,
-  putPage: refuseWrite,
-  editRowInPlace: refuseWrite,
-  editPageInPlace: refuseWrite,
-  setFieldExpiry: refuseWrite,
-});
-
-const readOnlyCountsOf = (counts: Counts): Counts => ({
-  keysIn: (database) => counts.keysIn(database),
-  change: refuseWrite,
-  changeExpiring: refuseWrite,
-  changeHashesWithTtls: refuseWrite,
-});
 
 /** SCRIPT LOAD and SCRIPT FLUSH change the script cache directly, and not through an overlay. Here they do nothing. */
 const readOnlyTextsOf = (texts: ScriptSources): ScriptSources => ({
@@ -77,8 +38,7 @@ const readOnlyTextsOf = (texts: ScriptSources): ScriptSources => ({
  * then be fetched together. A pipeline of ZADDs thus waits for the engine once per level of the B+trees, and not once
  * per page.
  *
- * The commands write to one overlay, which is then dropped. A script keeps its writes there even after a miss, so that
- * the next script pops the next job of a queue, and misses that job's hash.
+ * The commands write to one overlay, which is then dropped.
  *
  * A look-ahead cannot change a result, because it shares nothing that can be written with the apply loop. It has its
  * own context without observers, its own script state, and read-only views of the rest. Its guesses may be wrong, since
@@ -110,15 +70,15 @@ export class LookAhead {
     commandOf: (opcode: number) => CommandSpec | undefined,
     dependencies: Pick<ScriptDependencies, "lua" | "shardOf"> | undefined,
   ) {
-    const { keyspace, counts, databases, texts, ownership, libraries } = state;
+    const { texts, ownership, libraries } = state;
     this.#state = state;
     this.#commandOf = commandOf;
     this.#scripts = new ShardScripts(
-      dependencies && { lua: dependencies.lua, shardOf: dependencies.shardOf, keepsWritesAfterMiss: true },
+      dependencies && { lua: dependencies.lua, shardOf: dependencies.shardOf },
       readOnlyTextsOf(texts),
       new ShardLibraries(() => ({ context: this.#context, ownership, libraries })),
     );
-    this.#context = new RowContext(env, readOnlyViewOf(keyspace), readOnlyCountsOf(counts), databases, this.#scripts);
+    this.#context = readOnlyContextOf(env, state, this.#scripts);
   }
 
   /** See `StateMachine.lookAhead`. */
@@ -147,16 +107,11 @@ export class LookAhead {
   }
 
   #runEntries(entries: Iterable<Entry>, group: GroupId): void {
-    const { applied, level, limits, context: shardContext } = this.#state;
     const context = this.#context;
     const decoder = this.#decoder;
-    context.level = level.current;
-    context.version = applied.nextVersion;
-    context.setClock(shardContext.nowMs, shardContext.nowMs);
-    context.pages.copyStateOf(shardContext.pages);
-    context.begin(limits);
+    beginAtPresent(context, this.#state);
     const overlay = new Overlay(context);
-    let firstPosition = applied.commandsApplied;
+    let firstPosition = this.#state.applied.commandsApplied;
     for (const { index, data } of entries) {
       decoder.open(data, `shard ${group}, index ${index}`);
       for (let position = 0; decoder.next(); position += 1) {

@@ -8,6 +8,7 @@ import {
   type DatabaseChanges,
   diskFullError,
   type KeyEvents,
+  type PopObserver,
   type RowChange,
   type RowEdit,
   type Scripts,
@@ -58,6 +59,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   notifier: KeyNotifier = new KeyNotifier();
   /** Learns of writes to keys on which clients are blocked, as in BLPOP. Undefined while no client is blocked. */
   readyKeys: ReadyKeyTracker | undefined;
+  pops: PopObserver | undefined = undefined;
   /** Remembers when keys were created or deleted. WATCH needs this for a missing key, which has no row version. */
   history: ShardKeyHistory | undefined;
 

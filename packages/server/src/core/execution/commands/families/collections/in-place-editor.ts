@@ -109,7 +109,11 @@ export class InPlaceEditor extends CollectionReader {
   pop(side: "left" | "right"): Reply {
     this.tree.seekAt(side === "left" ? 0 : this.tree.count - 1);
     this.remove();
-    return this.hasRefused ? NIL : bulk(this.tree.stableValue);
+    if (this.hasRefused) return NIL;
+    const element = this.tree.stableValue;
+    const { pops } = this.context;
+    pops?.onPop(this.keySlot, this.#key, { kind: this.type.kind, isLast: side === "right" }, element, this.tree.count);
+    return bulk(element);
   }
 
   /**

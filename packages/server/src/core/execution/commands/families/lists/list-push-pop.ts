@@ -72,7 +72,9 @@ function take(list: Collection, side: Side, count: number): Reply[] {
   const found = new ReplyItems(list.context);
   let exists = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
   for (let left = taken; exists && left > 0; left -= 1) {
-    found.bulk(tree.stableValue);
+    const element = tree.stableValue;
+    found.bulk(element);
+    list.context.pops?.onPop(list.slot, list.key, { kind: LIST.kind, isLast: side === "right" }, element, size - taken);
     if (left > 1) exists = side === "left" ? tree.next() : tree.previous();
   }
   if (taken === 1) tree.remove();

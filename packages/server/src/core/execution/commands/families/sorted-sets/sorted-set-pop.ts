@@ -31,9 +31,11 @@ function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const found = new ReplyItems(set.collection.context);
   const entries: Pair[] = [];
   const { tree } = set;
+  const { context, slot, key, type } = set.collection;
   eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {
     const { name } = tree;
     found.bulk(name);
+    context.pops?.onPop(slot, key, { kind: type.kind, isLast: isMax }, name, size - taken);
     entries.push([bulk(name), double(scoreOfKey(tree.key))]);
   });
   set.removeRange(isMax ? size - taken : 0, isMax ? size : taken);

@@ -11,7 +11,7 @@ import {
 } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, type RowMetadata, type ScannedKey } from "../../../../storage/store/index.ts";
-import type { CommandContext, RowChange, Scripts, TransactionRows } from "../../types.ts";
+import type { CommandContext, PopObserver, RowChange, Scripts, TransactionRows } from "../../types.ts";
 import { slotFor } from "../arguments/slots.ts";
 import type { EventRecorder, Presence } from "../events/types.ts";
 import { EMPTY_LAST_PAGE, type KeyPage, LISTED_KEY_WORK_BYTES, pageAfterWrites } from "./key-page.ts";
@@ -47,6 +47,7 @@ export class Overlay implements TransactionRows {
   readonly pages: OverlayPages;
   readonly databases: OverlayDatabases | undefined;
   readonly events: EventRecorder | undefined;
+  readonly pops: PopObserver | undefined;
   readonly isScript: boolean;
   readonly #base: CommandContext;
   readonly mutablePayloads: Set<Uint8Array> = new Set();
@@ -67,6 +68,7 @@ export class Overlay implements TransactionRows {
     this.version = base.version;
     this.level = base.level;
     this.events = base.events?.nested();
+    this.pops = base.pops;
     this.pages = new OverlayPages(base);
     this.databases = base.databases && new OverlayDatabases(base, (database) => this.#discard(database));
   }

@@ -1,6 +1,6 @@
 import { type DatabaseSet, type GroupId, type Paging, type Slot } from "../../../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../../../storage/btree/index.ts";
-import type { Row, RowMetadata, ScannedKey } from "../../../../storage/store/index.ts";
+import type { Row, RowKind, RowMetadata, ScannedKey } from "../../../../storage/store/index.ts";
 import type { Presence } from "../events/types.ts";
 import { type KeyPage } from "./key-page.ts";
 
@@ -223,4 +223,16 @@ export interface KeyHistory {
   movesOf(slot: Slot): number;
   /** Excludes the lookups that the command has made so far from `keyspace_hits` and `keyspace_misses`. */
   forgetLookups(): void;
+}
+
+/** The end of a list or sorted set from which an element was popped. */
+export interface PoppedEnd {
+  readonly kind: RowKind;
+  /** True for the right end of a list, and for the highest score. */
+  readonly isLast: boolean;
+}
+
+export interface PopObserver {
+  /** The bytes are valid only during the call. The command may still abort, and then pops the element again. */
+  onPop(slot: Slot, key: Uint8Array, end: PoppedEnd, element: Uint8Array, countLeft: number): void;
 }
