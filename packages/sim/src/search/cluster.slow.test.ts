@@ -1,9 +1,11 @@
 /** Indexes through moves of slots, snapshots and a lost quorum. */
 
 import { groupId, PAGING } from "sherd/core/base";
+import { ADMISSION_LIMITS } from "sherd/core/execution/admission";
 import type { ReshardOrder } from "sherd/core/replication/cluster";
 import { MOVE_LIMITS } from "sherd/core/replication/replica";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { showReply } from "../checkers/model/index.ts";
 import { Launcher } from "../faults/index.ts";
 import { RecoveryOperator } from "../lost-quorum/operator.ts";
 import { NO_CHECKS, type SimHost } from "../node/index.ts";
@@ -40,6 +42,39 @@ test("values with pages are found once, and whole, at every step of a move and o
     reshard(run, { kind: "range", range, to }, () => expect(documentsOf(search())).toEqual(before));
   expect(run.cluster.handovers.all).toHaveLength(2);
   expect(run.countOf("index: a moving value is deferred")).toBeGreaterThan(0);
+});
+
+test.each([
+  ["uses old rows without pages", 1, 0],
+  ["begins again instead of using old rows with pages", 2_000, 1],
+])("after a move of slots, a search %s", (_, valueBytes, restarts) => {
+  const paging = { ...PAGING, rowBytesMax: 128, editedRowBytesMax: 8, stringPageBytes: 64 };
+  const admission = { ...ADMISSION_LIMITS, sliceBytes: KIB };
+  const run = new SearchScenario({ sizes: { paging, admission }, cluster: { shards: 2 } });
+  const write = (letter: string): string =>
+    run.ask(...[0, 1, 2, 3].map((at) => `HSET d:{b}${at} t a f ${letter.repeat(valueBytes)}`));
+  write("x");
+  const before = run.ask(CREATE, "FT.SEARCH i *");
+  // The search stops after it has its view, and before it reads its results.
+  const { oldRows, node } = run.indexesOn();
+  const open = vi.spyOn(oldRows, "open");
+  const held: (() => void)[] = [];
+  run.delaySearches((slice) =>
+    open.mock.calls.length > 0 && held.length === 0 ? held.push(slice) : run.world.after(0, slice),
+  );
+  const search = run.post(["FT.SEARCH i *"]);
+  run.waitUntil("the view", () => held.length > 0);
+  const range = { from: slotOf("{b}"), to: slotOf("{b}") };
+  const moveTo = (shard: number): void =>
+    reshard(run, { kind: "range", range, to: groupId(shard) }, () => run.runFor(20));
+  moveTo(2);
+  write("y");
+  moveTo(1);
+  expect(search.replies).toEqual([]);
+  held[0]!();
+  const reply = showReply(search.wait()[0]!);
+  expect(node.indexing.restarts).toBe(restarts);
+  expect(reply).toBe(restarts === 0 ? before : run.ask("FT.SEARCH i *"));
 });
 
 test("a new shard gets the definitions with its first slots", () => {

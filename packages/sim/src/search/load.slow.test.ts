@@ -14,6 +14,16 @@ function infoOf(run: SearchScenario, name = "i"): Record<string, Seen> {
   return Object.fromEntries(times(reply.length / 2, (at) => [reply[2 * at], reply[2 * at + 1]]));
 }
 
+/** Holds back the scans of builds until the returned function is called. */
+function hold(run: SearchScenario): () => void {
+  const held: (() => void)[] = [];
+  run.scans.held = held;
+  return () => {
+    run.scans.held = undefined;
+    for (const scan of held) run.host.process!.run(scan);
+  };
+}
+
 describe("a search whose results change", () => {
   const long = (letter: string): string => letter.repeat(3_000);
   /** Runs the writes after the search has its view, and before it reads its results. */
@@ -150,6 +160,38 @@ describe("a crowd of long searches", () => {
     expect(longSearches.size).toBeLessThanOrEqual(2);
   });
 
+  test("gives up its turns while a build runs that began during its wait", () => {
+    // Without memory for marks, each write starts a build.
+    const run = start({ waitingViewsMax: 0, marksBytesMax: 0 });
+    run.ask(...times(40, (at) => `HSET u:${at} t a`));
+    const [[expected], other] = [crowdOf(run, 1), run.ask("FT.SEARCH tiny * LIMIT 0 40")];
+    const { longSearches } = run.indexesOn().node.indexing;
+    const crowd = times(6, () => run.post(["FT.SEARCH i * LIMIT 0 40"]));
+    run.waitUntil("the queue", () => longSearches.size === crowd.length);
+    const release = hold(run);
+    run.ask("HSET d:0 t a");
+    run.runFor(3_000);
+    expect(crowd.filter(({ replies }) => replies.length === 0)).toHaveLength(4);
+    expect(longSearches.size).toBe(0);
+    expect(run.ask("FT.SEARCH tiny * LIMIT 0 40")).toBe(other);
+    release();
+    const documentsOf = (reply: string): string[] => (reply.match(/d:\d+ \[.*?\]/g) ?? []).sort();
+    for (const { wait } of crowd) expect(documentsOf(showReply(wait()[0]!))).toEqual(documentsOf(expected!));
+  });
+
+  test("is refused before its timeout also by a new leader", () => {
+    // No search gets a turn.
+    const run = new SearchScenario({ sizes: SLICED, limits: { longSearchesMax: 0 }, cluster: { nodes: 3 } });
+    run.fill(40);
+    run.ask(CREATE);
+    const next = run.cluster.hosts.find((host) => host !== run.leader())!;
+    const search = run.post(["FT.SEARCH i * LIMIT 0 40 TIMEOUT 8000"]);
+    run.runFor(3_000);
+    run.transferLeader(next);
+    run.waitUntil("the new leader's queue", () => run.indexesOn(next).node.indexing.longSearches.size === 1);
+    expect(showReply(search.wait()[0]!)).toMatch(/^-Timeout limit was reached: the node has too many long searches/);
+  });
+
   test("holds up no short search", () => {
     const run = start({});
     const crowd = times(150, () => run.post(["FT.SEARCH i * LIMIT 0 40"]));
@@ -169,14 +211,6 @@ describe("a crowd of long searches", () => {
 });
 
 describe("a build", () => {
-  function hold(run: SearchScenario): () => void {
-    const held: (() => void)[] = [];
-    run.scans.held = held;
-    return () => {
-      run.scans.held = undefined;
-      for (const scan of held) run.host.process!.run(scan);
-    };
-  }
   function altered(...fields: string[]) {
     const run = new SearchScenario();
     run.fill(30, "t a x word u b");
