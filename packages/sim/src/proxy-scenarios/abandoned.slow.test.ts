@@ -36,6 +36,22 @@ test.each<[string, Line[], Line[]]>([
   expect(run.proxy.status).toMatchObject({ clients: 2, cancellations: 0 });
 });
 
+test.each(["FT.SEARCH i *", "FT.AGGREGATE i *"])(
+  "%s is given up if its client has timed out, and not otherwise",
+  (search) => {
+    const { run, site, client, next } = start();
+    client.ask("FT.CREATE i PREFIX 1 d: SCHEMA t TAG");
+    const wire = site.delayRequest("FT.", () => next.send(search));
+    next.events!.onEnd();
+    site.delayRequest("FT.", () => client.send(search));
+    run.runFor(280);
+    client.events!.onEnd();
+    expect(run.proxy.status.clients).toBe(1);
+    wire.deliver();
+    expect(next.take(1)[0]).toMatch(/^\[\d\]$/);
+  },
+);
+
 test("the order holds if the resend arrives before the close, and other keys do not wait", () => {
   const { run, site, client, next } = start();
   const zombie = site.delayRequest("old", () => client.send("SET k old"));

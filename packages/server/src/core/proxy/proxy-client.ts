@@ -1,4 +1,4 @@
-import type { ConnectionState } from "../execution/commands/index.ts";
+import { type ConnectionState, searchCommands } from "../execution/commands/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
 import {
   Input,
@@ -11,11 +11,14 @@ import {
   Upstream,
 } from "./client/index.ts";
 import { type Caller, runNextJob } from "./jobs/index.ts";
+import type { Command } from "./wire/index.ts";
 
 /** With more input waiting than this, the socket is paused until all of it has run. */
 const BACKLOG_BYTES_PAUSE = 1024 * 1024;
 /** A client that leaves after this long without a reply has probably timed out. An earlier one did not want a reply. */
 const TIMEOUT_MS_MIN = 200;
+
+const isSearch = ({ spec }: Command): boolean => spec === searchCommands.search || spec === searchCommands.aggregate;
 
 /** The events of a client's socket. */
 export interface ProxyClient {
@@ -238,8 +241,9 @@ export class Client implements ProxyClient, Caller {
     const { counts, log, env } = this.shared;
     const waitedMs = Math.round(this.waitedMs);
     this.#hasTimedOut = waitedMs >= TIMEOUT_MS_MIN || this.input.taken[0]?.kind === "blocking";
-    // Its handshake would only delay those of the clients that are still there, until they time out too.
-    this.#isAbandoned = this.#hasTimedOut && this.upstream.state === undefined && this.input.footprint() === undefined;
+    // Its handshake or search would only delay those of the clients that are still there, until they time out too.
+    const delaysOthers = this.upstream.state === undefined || this.input.taken.some(isSearch);
+    this.#isAbandoned = this.#hasTimedOut && delaysOthers && this.input.footprint() === undefined;
     const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
     // A write that has only waited for its turn counts too, because it may now be dropped.
     if (command === undefined || !(this.mustFinish || waitedMs >= TIMEOUT_MS_MIN)) return;
