@@ -160,6 +160,7 @@ export class EventLoop {
     this.#deps.comparison.runIteration();
     store.runIteration();
     this.#writeOutput();
+    this.#runExpensiveWork();
     routing.endIteration();
     this.#deps.listingScope.endIteration();
     busyNodes.endIteration();
@@ -183,7 +184,7 @@ export class EventLoop {
 
   /** Applies the committed entries and serves the reads. Their replies are buffered until `#writeOutput`. */
   #execute(): void {
-    const { env, scheduler, movedSlots, coordinatorSetup, reconciler, admission, executionLoad } = this.#deps;
+    const { env, scheduler, movedSlots, coordinatorSetup, reconciler, executionLoad } = this.#deps;
     const startedMs = env.monotonicMs();
     scheduler.applyAndServe();
     // The applied entries may have moved slots to a shard on this node. The routing must learn of that.
@@ -192,9 +193,15 @@ export class EventLoop {
     coordinatorSetup.check();
     // They may have changed the cluster map, so that this node must create or delete replicas.
     reconciler.checkMap();
-    // Expensive requests that admission control has queued get their turn after all cheap ones.
-    admission.runIteration();
     // A node that spends nearly all its time here counts as overloaded when leaders are placed.
+    executionLoad.add(env.monotonicMs() - startedMs);
+  }
+
+  /** Runs the requests that admission control has queued. The replies to the cheap ones must not wait for them. */
+  #runExpensiveWork(): void {
+    const { env, admission, executionLoad } = this.#deps;
+    const startedMs = env.monotonicMs();
+    admission.runIteration();
     executionLoad.add(env.monotonicMs() - startedMs);
   }
 

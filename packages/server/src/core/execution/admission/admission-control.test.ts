@@ -83,9 +83,20 @@ test("an iteration runs at least one time slice and what fits its budget; the re
   wait("a", iterationMs / 2, 3);
   passes = 0;
   expect([pass(), passes]).toEqual(["a a", 1]);
-  expect([pass(), passes]).toEqual(["a", 1]);
+  expect([pass(), pass(), passes]).toEqual(["a", "", 2]);
   wait("a", 50 * iterationMs, 2);
   expect([pass(), pass()]).toEqual(["a", "a"]);
+});
+
+test("under foreground load, expensive work gets as much time as the cheap requests have taken", () => {
+  wait("a", 1, 100);
+  expect(pass()).toHaveLength(2 * iterationMs - 1);
+  othersAsk();
+  expect(pass()).toBe("a");
+  nowMs += 3;
+  expect(pass()).toBe("a a a");
+  nowMs += 5 * iterationMs;
+  expect(pass()).toHaveLength(2 * iterationMs - 1);
 });
 
 test("no client waits for another's whole backlog, and a client with large requests gets an equal share", () => {

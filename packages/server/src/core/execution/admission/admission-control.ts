@@ -18,7 +18,7 @@ export interface AdmissionDependencies {
  * replicas.
  *
  * - Synchronous work runs in time slices at the end of an event-loop iteration, fairly among clients and in order for
- *   each client.
+ *   each client. While cheap requests are arriving, it gets as much time as they have taken since its last turn.
  * - The total cost of writes in flight is limited, and writes that would fill the memtable wait for a flush.
  * - Long work cannot be preempted, so it is throttled while cheap requests are arriving (`ForegroundLoad`). It is then
  *   followed by a cooldown several times as long, in which no other long work starts.
@@ -35,6 +35,10 @@ export class AdmissionControl {
   readonly #deferred: Set<ScheduledWork> = new Set();
   /** Time spent on expensive work in this event-loop iteration. */
   #usedMs = 0;
+  /** The time after which no further time slice starts in this iteration. */
+  #allowedMs = 0;
+  /** When the last time slice ended. */
+  #sliceEndMs = 0;
   #cooldownUntilMs = 0;
   /** The total estimated cost of the writes in flight. */
   #inFlightBytes = 0;
@@ -111,9 +115,9 @@ export class AdmissionControl {
     if (!this.#queue.isEmpty) this.#deps.env.requestIteration();
   }
 
-  /** Leaves this much less time for further time slices in this iteration. */
-  shortenIteration(ms: number): void {
-    this.#usedMs += ms;
+  /** Work that can pause should end its running time slice after this long. */
+  get sliceMs(): number {
+    return Math.max(TIME_SLICE_MS, this.#allowedMs - this.#usedMs);
   }
 
   /** Removes matching work from the queue. */
@@ -127,19 +131,31 @@ export class AdmissionControl {
   }
 
   /**
-   * Call once per event-loop iteration, after all other work. Runs one time slice, and more until the time budget is
-   * used.
+   * Call once per event-loop iteration, after the replies to cheap requests have been written. Runs one time slice, and
+   * more until the time budget is used. The next iteration writes their replies.
    */
   runIteration(): void {
-    for (let position = this.#nextPosition(); position >= 0; position = this.#nextPosition()) {
+    let position = this.#nextPosition();
+    if (position >= 0) {
+      this.#allowedMs = this.#timeBudgetMs();
+      this.#deps.env.requestIteration();
+    }
+    // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
+    // tick.
+    while (position >= 0) {
       this.#runTimeSlice(position);
-      if (this.#usedMs >= this.limits.iterationMs) break;
+      position = this.#usedMs < this.#allowedMs ? this.#nextPosition() : -1;
     }
     this.#usedMs = 0;
     this.#queue.forgetIdleClients();
-    // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
-    // tick.
-    if (this.#nextPosition() >= 0) this.#deps.env.requestIteration();
+  }
+
+  /** A write takes two or three iterations, so a fixed budget would cost a few quick writers most of their rate. */
+  #timeBudgetMs(): number {
+    const nowMs = this.#deps.env.monotonicMs();
+    const { iterationMs } = this.limits;
+    if (!this.foregroundLoad.isActive(nowMs)) return iterationMs;
+    return Math.min(iterationMs, Math.max(TIME_SLICE_MS, nowMs - this.#sliceEndMs));
   }
 
   #takeAdmission(work: ScheduledWork): boolean {
@@ -190,6 +206,7 @@ export class AdmissionControl {
       break;
     } while (tookMs < TIME_SLICE_MS && client.waiting[0]?.isExpensive === false);
     this.#recordElapsed(startMs);
+    this.#sliceEndMs = startMs + tookMs;
     this.#queue.endSlice(tookMs, continues);
   }
 

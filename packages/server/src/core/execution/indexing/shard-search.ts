@@ -368,9 +368,9 @@ export class ShardSearch {
     yield* readDocuments(this.#shard, hits.length, (at) => {
       const { key, version } = hits[at] as Hit;
       const slot = slotOfKey(key);
-      // A cleared or swapped database stops the index. The cleanup after a move deletes pages before their head row.
+      // A cleared or swapped database stops the index. The cleanup after a move deletes the rows of the moved slots.
       const isOwned = !index.isStopped && !source.ownership.excludes(slot);
-      // For the same reason, an old row may lack its pages after any move.
+      // That includes pages, so an old row with pages is not trusted after any move.
       const kept = oldRows.row(key);
       const old = kept && (source.ownership.report === moment.slots || !hasPages(kept)) ? kept : undefined;
       const row = isOwned ? (old ?? source.rowOfType(slot, key, index.schema.keyType, true)) : null;

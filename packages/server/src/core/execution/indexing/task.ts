@@ -9,7 +9,7 @@ const CLOCK_CHECK_BYTES: number = 64 * 1024;
 
 export interface TaskServices {
   readonly env: Pick<Env, "monotonicMs">;
-  readonly admission: Pick<AdmissionControl, "enqueue" | "limits" | "shortenIteration">;
+  readonly admission: Pick<AdmissionControl, "enqueue" | "limits" | "sliceMs">;
 }
 
 /** Says whose time a task uses, and learns how much. */
@@ -70,29 +70,31 @@ export class Task implements ScheduledWork {
 
   #run(work: Work): void {
     const { env, admission } = this.#services;
-    const endMs = env.monotonicMs() + TIME_SLICE_MS;
-    for (let bytes = 0, checkedBytes = 0; bytes < admission.limits.sliceBytes; ) {
+    const startMs = env.monotonicMs();
+    const endMs = startMs + Math.min(TIME_SLICE_MS, admission.sliceMs);
+    let bytes = 0;
+    for (let checkedBytes = 0; bytes < admission.limits.sliceBytes; ) {
       const step = work.next();
       if (step.done === true) this.#work = undefined;
       if (step.done === true || this.#work === undefined) return;
       if (typeof step.value !== "number") {
-        this.#count(Math.max(bytes / admission.limits.sliceBytes, 1 - (endMs - env.monotonicMs()) / TIME_SLICE_MS));
+        this.#count(bytes, startMs);
         return step.value(this.#enqueue);
       }
       bytes += step.value;
       if (bytes - checkedBytes < CLOCK_CHECK_BYTES) continue;
       checkedBytes = bytes;
-      if (env.monotonicMs() < endMs) continue;
-      // Long work would fill every iteration, and other clients wait for two or three. So a full slice counts twice.
-      admission.shortenIteration(TIME_SLICE_MS);
-      break;
+      if (env.monotonicMs() >= endMs) break;
     }
-    this.#count(1);
+    this.#count(bytes, startMs);
     this.#enqueue();
   }
 
-  #count(slices: number): void {
-    if (this.#share !== undefined) this.#share.usedSlices += Math.min(1, slices);
+  #count(bytes: number, startMs: number): void {
+    if (this.#share === undefined) return;
+    const { env, admission } = this.#services;
+    const slices = Math.max(bytes / admission.limits.sliceBytes, (env.monotonicMs() - startMs) / TIME_SLICE_MS);
+    this.#share.usedSlices += Math.min(1, slices);
   }
 
   readonly #enqueue = (): void => {
