@@ -13,8 +13,8 @@ export interface AdmissionLimits {
    */
   readonly applyMs: number;
   /**
-   * Time budget for synchronous expensive work per event-loop iteration; at least one time slice runs. Another client's
-   * request waits for two or three iterations.
+   * The largest time budget for synchronous expensive work per event-loop iteration; at least one time slice runs.
+   * Another client's request waits for two or three iterations.
    */
   readonly iterationMs: number;
   /** A read that costs more than this waits for a time slice. */
@@ -49,7 +49,7 @@ export interface AdmissionLimits {
 }
 
 export const ADMISSION_LIMITS: AdmissionLimits = {
-  applyMs: 20,
+  applyMs: 6,
   iterationMs: 10,
   // 0.02 to 0.1 ms.
   freeReadBytes: 64 * KIB,
@@ -62,7 +62,7 @@ export const ADMISSION_LIMITS: AdmissionLimits = {
   writesBytesMax: 8 * MIB,
   // Fits a value of 8 MiB that is rewritten continuously.
   memtableBytesMax: 24 * MIB,
-  backlogMs: 50,
+  backlogMs: 10,
   budgetWritesMin: 8,
   cooldownMsMax: 1_000,
 };
@@ -81,7 +81,10 @@ export const FOREGROUND_REQUESTS_MIN = 3;
 /** Foreground load is assumed to continue for this long after such a tick. */
 export const FOREGROUND_LOAD_MS = 500;
 
-/** Cheap requests queued after a client's expensive work share its time slice for up to this long. */
+/**
+ * Cheap requests queued after a client's expensive work share its time slice for up to this long. It is also the least
+ * time that expensive work gets in an iteration, because the iterations themselves would otherwise take much of it.
+ */
 export const TIME_SLICE_MS = 1;
 /**
  * New clients run before clients that have already had a time slice, but cannot starve them. For that, the virtual time

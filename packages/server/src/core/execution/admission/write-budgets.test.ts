@@ -149,3 +149,15 @@ test("a write that ends twice cannot take the place of another", () => {
   expect(() => write.end()).toThrow("an admitted write ends once");
   expect(budget.isIdle).toBe(false);
 });
+
+test("a quiet client's write passes a full budget, and many such clients starve nobody", () => {
+  const world = new World(8);
+  const crowd = Array.from({ length: 20 }, () => world.client(1));
+  expect(world.client(1, 2).started).toBe(1);
+  for (let round = 0; round < 200; round += 1) {
+    if (round < 12 || world.inFlight.length < 12) world.client(1, 3 + round);
+    expect(world.inFlight.length).toBeLessThanOrEqual(12);
+    if (round >= 12) world.complete(1);
+  }
+  expect(crowd.map(({ started }) => started)).not.toContain(0);
+});

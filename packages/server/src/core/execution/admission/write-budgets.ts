@@ -11,6 +11,8 @@ export const BUDGET_TICKS = 40;
  * Hahne 1998). One pipeline can use four fifths of the budget, and pipelines together leave room for a newcomer.
  */
 const CLIENT_SHARE_FACTOR = 4;
+/** A write whose client and kind have nothing in flight needs no turn. The budget is exceeded by at most this many. */
+const QUIET_WRITES_MAX = 4;
 /** The first and smallest window of a kind of write. */
 const WINDOW_WRITES_MIN = 32;
 /** Kinds whose numbers are equal modulo this prime share a window, because clients can send any number of scripts. */
@@ -33,9 +35,9 @@ class Kind {
   inFlight = 0;
   /** The clients that wait, in the order of their turns. */
   readonly waiting: Set<Waiter> = new Set();
-  readonly #onEnd: () => void;
+  readonly #onEnd: (kind: Kind) => void;
 
-  constructor(onEnd: () => void) {
+  constructor(onEnd: (kind: Kind) => void) {
     this.#onEnd = onEnd;
   }
 
@@ -43,7 +45,7 @@ class Kind {
     // The writes of a full window end together, so the clients that wait for it show that it was used.
     if (this.waiting.size > 0 || 2 * this.inFlight > this.window) this.window += 1;
     this.inFlight -= 1;
-    this.#onEnd();
+    this.#onEnd(this);
   }
 }
 
@@ -71,6 +73,8 @@ export class WriteBudget {
   readonly #kinds: Map<number, Kind> = new Map();
   /** The kinds with waiting clients, in the order of their turns. A crowd thus delays other kinds by only one turn. */
   readonly #waiting: Set<Kind> = new Set();
+  /** The kinds with a write that has passed the waiting ones. Those writes take no room, or the others could starve. */
+  readonly #quietKinds: Set<Kind> = new Set();
   /** The client whose turn it is, and the writes that it may still start in that turn. */
   #current: Waiter | undefined;
   #turnWritesLeft = 0;
@@ -90,6 +94,11 @@ export class WriteBudget {
     const isInTurn = client === this.#current ? this.#turnWritesLeft > 0 : this.#waiting.size === 0;
     const hasRoom = clientInFlight < CLIENT_SHARE_FACTOR * this.#room && this.#fitsWindow(kind);
     if (isInTurn && hasRoom) return this.#begin(kind);
+    const isQuiet = clientInFlight === 0 && kind.inFlight === 0 && kind.waiting.size === 0;
+    if (isQuiet && this.#quietKinds.size < QUIET_WRITES_MAX) {
+      this.#quietKinds.add(kind);
+      return this.#begin(kind);
+    }
     coverageProbe("admission: write waits for its shard's budget");
     kind.waiting.add(client);
     this.#waiting.add(kind);
@@ -121,13 +130,14 @@ export class WriteBudget {
     return new Write(kind);
   }
 
-  readonly #onEnd = (): void => {
+  readonly #onEnd = (kind: Kind): void => {
+    if (this.#quietKinds.size > 0) this.#quietKinds.delete(kind);
     this.#inFlight -= 1;
     if (this.hasWaiters) this.#onResumable(this);
   };
 
   get #room(): number {
-    return this.#writesMax - this.#inFlight;
+    return this.#writesMax - this.#inFlight + this.#quietKinds.size;
   }
 
   #fitsWindow(kind: Kind): boolean {

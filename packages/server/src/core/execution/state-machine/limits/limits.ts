@@ -4,7 +4,7 @@ const KIB = 1024;
 const MIB = 1024 * 1024;
 
 /** While an entry is applied, the clock is read after this much charged work, to see whether it is time to yield. */
-export const APPLY_CLOCK_CHECK_BYTES: number = 1 * MIB;
+export const APPLY_CLOCK_CHECK_BYTES: number = MIB / 4;
 /** Every command adds this much toward APPLY_CLOCK_CHECK_BYTES, in addition to its charged work. */
 export const COMMAND_BASE_WORK_BYTES: number = 4 * KIB;
 /**
