@@ -217,7 +217,9 @@ export class Applier {
     try {
       // A blocking read would wait behind the entry's prefetch, and then read one of its rows again.
       const mayBlock = !this.#keyspace.hasSlowReads && !this.#queue.isPrefetching(entry);
-      const result = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver, gate, mayBlock);
+      const result = this.#queue.run(() =>
+        this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver, gate, mayBlock),
+      );
       this.#isInLongCommand = false;
       if (result.kind === "applied") return true;
       const hasFinishedCommands = applied.commandsApplied > commandsApplied;

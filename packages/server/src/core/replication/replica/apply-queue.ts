@@ -32,9 +32,8 @@ const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: fals
 /**
  * The committed entries in order, and the rows that must be fetched to apply them.
  *
- * The rows that are fetched for a command stay pinned in the cache until the command is done. If the command's other
- * rows are evicted meanwhile, they are fetched and pinned too. Without pins, two rows that do not fit into the cache
- * together would evict each other for ever.
+ * The rows that are fetched for a command stay pinned in the cache until the command is done, and so do those that it
+ * reads after that. Without pins, two rows that do not fit into the cache together would evict each other for ever.
  *
  * After a cache miss, the rows of the next entries are prefetched as soon as those entries are appended, so that
  * reading overlaps with replication. As long as there is no cache miss, entries are not decoded in advance.
@@ -106,6 +105,12 @@ export class ApplyQueue {
   /** The entry to apply or continue. Returns undefined if there is none, or if its next command waits for rows. */
   next(): Entry | undefined {
     return this.#commandRows.waiting > 0 ? undefined : this.#entries[this.#nextAt];
+  }
+
+  /** Runs the current command. If that has waited for rows, all that it reads stays pinned until it is done. */
+  run<Result>(apply: () => Result): Result {
+    const { pins } = this.#commandRows;
+    return pins.length === 0 ? apply() : this.#keyspace.pinningReads(pins, apply);
   }
 
   /** Fetches and pins further rows for the current command. */

@@ -1,7 +1,8 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
+import type { RunResult } from "../../execution/commands/index.ts";
 import type { LockingBatch, RestartTracker, SlicedRead } from "../../execution/state-machine/index.ts";
 import type { Pins } from "../../storage/store/index.ts";
-import type { PendingRequest } from "./types.ts";
+import type { PendingRequest, ReplicaView } from "./types.ts";
 
 /** The `ReadServer` that runs a read. */
 interface ReadOwner {
@@ -33,7 +34,8 @@ export class PendingRead implements ScheduledWork {
   slicesVersion = 0;
   /** The number of snapshots that the replica had installed when `slices` began. */
   slicesSnapshots = 0;
-  slicedAttempts = 0;
+  /** How often `slices` had to be given up, because the data had changed. */
+  slicedRestarts = 0;
   /**
    * Since when the read has been waiting for reply memory. It is set if the read is known or likely to have a large
    * reply, so that it does not run while that memory is full.
@@ -52,6 +54,20 @@ export class PendingRead implements ScheduledWork {
 
   get client(): unknown {
     return this.read.request.client ?? this;
+  }
+
+  /** See `StateReader.run`. A read that has lost much work to cache misses keeps all that it reads pinned. */
+  run(
+    { stateMachine, keyspace }: Pick<ReplicaView, "stateMachine" | "keyspace">,
+    clockMs: number,
+    workMax: number,
+    slices: SlicedRead | undefined,
+  ): RunResult {
+    const { request, args } = this.read;
+    const { seed, restarts, allowStale, pinned } = this;
+    const run = (): RunResult =>
+      stateMachine.reads.run(request.spec, request.slot, args, clockMs, workMax, seed, slices, restarts, !allowStale);
+    return pinned !== undefined && restarts?.isCostly === true ? keyspace.pinningReads(pinned, run) : run();
   }
 
   runTimeSlice(workMax: number): boolean {

@@ -338,17 +338,7 @@ export class ReadServer {
     // The size of a reply is not known in advance. While the reply memory is full, a read is therefore preempted once
     // it has done the work of a large reply.
     const workAllowed = isMemoryFull ? Math.min(workMax, largeBytes) : workMax;
-    const reply = stateMachine.reads.run(
-      request.spec,
-      request.slot,
-      args,
-      clockMs,
-      workAllowed,
-      pending.seed,
-      isMemoryFull ? undefined : slices,
-      pending.restarts,
-      !pending.allowStale,
-    );
+    const reply = pending.run(this.#replica, clockMs, workAllowed, isMemoryFull ? undefined : slices);
     const wasPreempted = reply === ABORTED && stateMachine.reads.wasPreempted;
     if (isMemoryFull && (wasPreempted ? workAllowed < workMax : reply !== ABORTED && replyBytes(reply) > largeBytes)) {
       return this.#waitForMemory(pending);
@@ -422,10 +412,13 @@ export class ReadServer {
       coverageProbe("replica: sliced read restarts");
     }
     pending.slicesSnapshots = this.#snapshots;
-    pending.slicedAttempts += 1;
+    // A restart after a cache miss does not count, because it has not lost its progress to a write.
+    if (pending.slices !== undefined) pending.slicedRestarts += 1;
     // A transaction whose keys keep changing runs without interruption.
     pending.slices =
-      pending.slicedAttempts > SLICED_ATTEMPTS_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
+      pending.slicedRestarts >= SLICED_ATTEMPTS_MAX
+        ? undefined
+        : new SlicedRead(this.#node.admission.limits.sliceBytes);
     // No key may expire between the time slices.
     pending.clockMs = clockMs;
     return pending.slices;

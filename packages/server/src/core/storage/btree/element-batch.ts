@@ -1,4 +1,4 @@
-import { runToEnd, type Steps } from "../../base/index.ts";
+import { EMPTY_BYTES, runToEnd, type Steps } from "../../base/index.ts";
 
 /** Runs up to this length are sorted by insertion sort. */
 const SMALL_RUN = 24;
@@ -49,6 +49,7 @@ export class ElementBatch {
 
   /** Returns a view, as do `nameOf` and `valueOf`. */
   keyOf(index: number): Uint8Array {
+    if (this.keyBytes === 0) return EMPTY_BYTES;
     const start = this.#starts[index] as number;
     return this.#bytes.subarray(start, start + this.keyBytes);
   }

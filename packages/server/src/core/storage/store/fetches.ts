@@ -265,7 +265,7 @@ export class Fetches {
     const address = rows.find(keyIndex, slot);
     if (address === ABSENT) return true;
     if (address < 0 || (metadataOnly !== true && rows.row(address) === undefined)) return false;
-    fetch.blocks.push(rows.pin(address));
+    fetch.blocks.push(rows.pinBlock(rows.arena.blockAt(address)));
     this.pinnedBlocks += 1;
     if (fetch.isBackground) this.#backgroundPins += 1;
     return true;
@@ -295,6 +295,14 @@ export class Fetches {
     if (metadataOnly !== true) request.withValue = true;
     request.fetches.push(fetch);
     fetch.waiting += 1;
+  }
+
+  /** Pins blocks like a fetch whose rows are all in them. */
+  pin(keyspace: FetchSource, blocks: Iterable<Block>): Pins {
+    const fetch = new Fetch(this, 0, keyspace.lifecycle, () => {});
+    for (const block of blocks) fetch.blocks.push(this.#rows.pinBlock(block));
+    this.pinnedBlocks += fetch.blocks.length;
+    return fetch;
   }
 
   unpin({ blocks, isBackground }: Fetch): void {

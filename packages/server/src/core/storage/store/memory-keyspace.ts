@@ -19,6 +19,7 @@ import { FlushState } from "./flush-state.ts";
 import type { IndexRoot } from "./indexes/index-root.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { DatabaseDependencies, MemoryDatabase } from "./memory-database.ts";
+import type { Block } from "./rows/block-pool.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
 import { KeyspaceSize } from "./size/keyspace-size.ts";
@@ -70,6 +71,8 @@ export class MemoryKeyspace implements Keyspace {
   readonly #fetches: Fetches;
   /** Set while lookups may read a missing row from the engine synchronously, which stalls the event loop. */
   #blockingReads: BlockingReadPolicy | undefined;
+  /** Set during `pinningReads`. */
+  #readBlocks: Set<Block> | undefined = undefined;
 
   /**
    * `storedPrefix` is the key prefix under which the engine already has database 0. Without it, the keyspace is empty
@@ -98,9 +101,11 @@ export class MemoryKeyspace implements Keyspace {
   get(slot: Slot, key: Uint8Array, isShared = true): Row | null | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
-    const row = database.get(hashSlotOf(slot), key, isShared);
-    if (row !== undefined || !this.#loadBlocking(database.keyIndex, slot, key, true)) return row;
-    return database.get(hashSlotOf(slot), key, isShared);
+    let row = database.get(hashSlotOf(slot), key, isShared);
+    if (row === undefined && this.#loadBlocking(database.keyIndex, slot, key, true))
+      row = database.get(hashSlotOf(slot), key, isShared);
+    if (row) this.#readBlocks?.add(this.#rows.arena.blockAt(this.lastAddress));
+    return row;
   }
 
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
@@ -126,9 +131,11 @@ export class MemoryKeyspace implements Keyspace {
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return null;
-    const page = database.page(hashSlotOf(slot), name, isShared);
-    if (page !== undefined || !this.#loadBlocking(database.pageIndex, slot, name, true)) return page;
-    return database.page(hashSlotOf(slot), name, isShared);
+    let page = database.page(hashSlotOf(slot), name, isShared);
+    if (page === undefined && this.#loadBlocking(database.pageIndex, slot, name, true))
+      page = database.page(hashSlotOf(slot), name, isShared);
+    if (page) this.#readBlocks?.add(this.#rows.arena.blockAt(this.lastAddress));
+    return page;
   }
 
   cachedRow(slot: Slot, key: Uint8Array): Row | null | undefined {
@@ -143,6 +150,17 @@ export class MemoryKeyspace implements Keyspace {
 
   allowBlockingReads(policy: BlockingReadPolicy | undefined): void {
     this.#blockingReads = policy;
+  }
+
+  pinningReads<Result>(held: Pins[], run: () => Result): Result {
+    const blocks = new Set<Block>();
+    this.#readBlocks = blocks;
+    try {
+      return run();
+    } finally {
+      this.#readBlocks = undefined;
+      held.push(this.#fetches.pin(this, blocks));
+    }
   }
 
   get hasSlowReads(): boolean {

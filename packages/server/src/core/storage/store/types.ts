@@ -282,6 +282,11 @@ export interface Keyspace {
    * undefined.
    */
   allowBlockingReads?(policy: BlockingReadPolicy | undefined): void;
+  /**
+   * Calls `run`, pins the rows and pages that it has read, and adds the pins to `held`. The rows that are fetched for a
+   * command would otherwise evict those that it has found in memory, and each restart would then end at another row.
+   */
+  pinningReads<Result>(held: Pins[], run: () => Result): Result;
   /** Reads from the engine wait for the disk at present, so a blocking read would take about a millisecond. */
   readonly hasSlowReads: boolean;
   /** Calls `run`, whose lookups count neither as cache hits nor toward `accessCountOf`. */

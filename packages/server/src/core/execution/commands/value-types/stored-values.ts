@@ -15,7 +15,7 @@ export {
   decodeGroupRecord,
   type GroupRecord,
   isConsumerNameRecord,
-} from "../families/streams/groups.ts";
+} from "../families/streams/group-records.ts";
 
 const hashDataOf = (head: Uint8Array): Uint8Array =>
   new BufferedCollection(HASH.shapes, head, NO_STORE, 0 as Slot).typeData;

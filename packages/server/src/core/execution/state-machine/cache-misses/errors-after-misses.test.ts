@@ -31,3 +31,35 @@ test.each([
 ])("a failing %s is charged the same whether or not its keys are cached", (_, line) => {
   expect(outcomeOf(line, false)).toEqual(outcomeOf(line, true));
 });
+
+test("XGROUP DELCONSUMER reads ahead although a cache miss has left its tree half changed", () => {
+  const ids = Array.from({ length: 300 }, (_, at) => `${at + 1}-0`);
+  for (let acknowledged = 4; acknowledged < 40; acknowledged += 4) {
+    const log = new Entries().raise();
+    const replica = new Replica(1 << 30, { blockingReadsFromWorkBytes: Number.POSITIVE_INFINITY }, 65_536);
+    const reading = ["xgroup create s g 0", "xreadgroup group g c streams s >"];
+    log.add(...ids.map((id) => `xadd s ${id} f v`), ...reading, `xack s g ${ids.slice(0, acknowledged).join(" ")}`);
+    replica.apply(log);
+    replica.flush();
+    replica.crash();
+    // These reads load the consumer's index, and only some of the pending entries.
+    for (let at = 300; at > 0; at -= 15) replica.read(`xpending s g ${at}-0 ${at}-0 1 c`);
+    const { index } = log.add("xgroup delconsumer s g c");
+    replica.apply(log);
+    expect(replica.replies.get(`${index} 0`)).toBe(`${300 - acknowledged}`);
+  }
+});
+
+test("trimming with DELREF does not fetch the entries that are not pending", () => {
+  const log = new Entries().raise();
+  const replica = new Replica(1 << 30, { blockingReadsFromWorkBytes: Number.POSITIVE_INFINITY }, 65_536);
+  log.add(...Array.from({ length: 2_000 }, (_, at) => `xadd s ${at + 1}-0 f ${"v".repeat(300)}`));
+  log.add("xgroup create s g 1000-0", "xreadgroup group g c count 2 streams s >");
+  replica.apply(log);
+  replica.flush();
+  replica.crash();
+  log.add("xtrim s maxlen 1 delref");
+  replica.apply(log);
+  expect(replica.read("xlen s")).toBe("1");
+  expect(replica.world.store?.stats.cacheMisses).toBeLessThan(30);
+});

@@ -13,6 +13,12 @@ const KIB = 1024;
 const BLOCKING_READS_FROM_WORK_BYTES: number = 256 * KIB;
 /** The work of a restart itself, which is mainly an iteration of the event loop. */
 const RESTART_WORK_BYTES = 16 * KIB;
+/**
+ * A blocking read takes as long as this much work. A run that has found many missing rows for less than that each has
+ * paid for itself, because one fetch gets them many times faster. That holds for the read-ahead of scans.
+ */
+const BLOCKING_READ_WORK_BYTES = 64 * KIB;
+const BATCH_ROWS_MIN = 4;
 const SLICE_MS_MIN = 1;
 /** Converts the work of an aborted run into a time slice that is about twice as long as that run took. */
 const SLICE_WORK_BYTES_PER_MS = 512 * KIB;
@@ -37,6 +43,8 @@ export class RestartTracker implements BlockingReadPolicy {
   readonly #blockingReadsFromWorkBytes: number;
   #context: RowContext | undefined;
   #abortedWorkBytes = 0;
+  /** The last run has paid for itself, so the next one uses no blocking reads. */
+  #hasFoundBatch = false;
   /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
   #sliceMs: number;
   /** The end of the time slice, which starts with the run's first blocking read. */
@@ -54,10 +62,17 @@ export class RestartTracker implements BlockingReadPolicy {
   }
 
   /** Call when a run has ended with missing rows. */
-  recordAbort({ usedWorkBytes }: RowContext): void {
+  recordAbort({ usedWorkBytes, missingRows }: RowContext): void {
+    const rows = missingRows.length;
     this.#abortedWorkBytes += RESTART_WORK_BYTES + usedWorkBytes;
-    if (this.#abortedWorkBytes < this.#blockingReadsFromWorkBytes) return;
+    this.#hasFoundBatch = rows >= BATCH_ROWS_MIN && usedWorkBytes <= rows * BLOCKING_READ_WORK_BYTES;
+    if (!this.isCostly || this.#hasFoundBatch) return;
     this.#sliceMs = Math.max(SLICE_MS_MIN, 2 * this.#sliceMs, usedWorkBytes / SLICE_WORK_BYTES_PER_MS);
+  }
+
+  /** Whether the aborted runs have done more work than those of a command on one element. */
+  get isCostly(): boolean {
+    return this.#abortedWorkBytes >= this.#blockingReadsFromWorkBytes;
   }
 
   /** Call when a run starts, but not when a suspended transaction continues. */
@@ -73,7 +88,7 @@ export class RestartTracker implements BlockingReadPolicy {
   /** Returns the argument for `Keyspace.allowBlockingReads` during a run in this context. */
   policyFor(context: RowContext): BlockingReadPolicy | undefined {
     this.#context = context;
-    return this.#sliceMs === 0 ? undefined : this;
+    return this.#sliceMs === 0 || this.#hasFoundBatch ? undefined : this;
   }
 
   mayBlock(): boolean {

@@ -38,6 +38,11 @@ export const UNSHARED_IDS_ROW = "unshared-ids";
  */
 const FREE_NUMBERS_BLOCK = 128;
 
+const isNameOf = (name: Uint8Array, { key }: RowToFetch): boolean => {
+  for (let at = name.length - 1; at >= 0; at -= 1) if (name[at] !== key.charCodeAt(at)) return false;
+  return true;
+};
+
 interface ValueCounters {
   readonly nextValueId: number;
   readonly firstUnsharedId: number;
@@ -196,7 +201,12 @@ export class ShardPages implements CollectionPages {
     // Reading ahead is only for a run that will restart anyway. In any other run, it could change the result.
     if (budget.missingRows.length === 0) return undefined;
     if (budget.missingRows.length >= LEVEL_2_COMMAND_ROWS_MAX || bytes > budget.valuesLeft) return undefined;
-    const cached = this.#find(slot, this.#pageName(valueId, page), false);
+    const name = this.#pageName(valueId, page);
+    // Neighbouring elements miss the same page.
+    const last = budget.missingRows.at(-1) as RowToFetch;
+    if (last.isPage === true && last.metadataOnly !== true && last.slot === slot && isNameOf(name, last))
+      return undefined;
+    const cached = this.#find(slot, name, false);
     if (cached === undefined) budget.valuesLeft -= bytes;
     return cached ?? undefined;
   }

@@ -321,9 +321,8 @@ export class MemoryRows {
     return new Uint8Array(buffer, payloadAt(words, at) * 4, capacityAt(words, at) * 4);
   }
 
-  /** Keeps the row's block in memory until `unpin`. */
-  pin(address: number): Block {
-    const block = this.arena.blockAt(address);
+  /** Keeps the block in memory until `unpin`. */
+  pinBlock(block: Block): Block {
     block.pins += 1;
     return block;
   }

@@ -17,7 +17,8 @@ import {
   ZERO,
 } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
-import { Group, withPrefix } from "./groups.ts";
+import { withPrefix } from "./group-records.ts";
+import { Group } from "./groups.ts";
 import { type EntryId, ID_ZERO, idOf, idReply, nextId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
 import { Stream } from "./stream.ts";

@@ -11,7 +11,8 @@ import { arg } from "../collections/arguments.ts";
 import { forEachInSteps, mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { parseInteger } from "../collections/members.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
-import { Group, type Pending } from "./groups.ts";
+import { type Pending } from "./group-records.ts";
+import { Group } from "./groups.ts";
 import { type EntryId, idReply, parseEnd, parseStart } from "./id.ts";
 import { Stream } from "./stream.ts";
 

@@ -1,8 +1,9 @@
 import { bytesEqual, compareBytes, EMPTY_BYTES, repeat, type Steps } from "../../../../base/index.ts";
+import { CommandAborted } from "../../../../storage/btree/index.ts";
 import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { mapWithPrefetch, readAheadAfter } from "../collections/for-each-with-prefetch.ts";
-import { Group } from "./groups.ts";
+import { Group, prefetchGroupsFor } from "./groups.ts";
 import { type EntryId, ID_MAX, ID_ZERO, nextId } from "./id.ts";
 import { ELEMENTS_PER_ID, type Stream } from "./stream.ts";
 
@@ -111,9 +112,22 @@ export class References {
     } catch (error) {
       const { from, countMax } = remaining();
       const count = Math.min(countMax, Math.max(AHEAD_MIN, AHEAD_FACTOR * done));
-      for (const group of this.#groups) this.#readAhead(error, group, from, count, removesReferences);
+      const hasQueuedAll = removesReferences && this.#readAllAhead(error, countMax);
+      if (!hasQueuedAll)
+        for (const group of this.#groups) this.#readAhead(error, group, from, count, removesReferences);
       throw error;
     }
+  }
+
+  /** If `prefetchGroupsFor` applies, also queues the pages of the stream's first `count` entries, and returns true. */
+  #readAllAhead(error: unknown, count: number): boolean {
+    const { context, groups, entries } = this.#stream;
+    // Trimming reads only the pages of those entries that are pending.
+    const isMostlyPending = count <= groups.count;
+    if (!(error instanceof CommandAborted && context.charge(0) && isMostlyPending)) return false;
+    if (!prefetchGroupsFor(groups, count)) return false;
+    for (let rank = 0; rank <= count && rank < entries.count; rank += 1) entries.prefetchAt(rank);
+    return true;
   }
 
   #readAhead(error: unknown, group: Group, from: EntryId, count: number, removesReferences: boolean): void {
