@@ -1,7 +1,7 @@
-import { ShardPages } from "sherd/core/execution/state-machine";
+import { QueueReadAhead, ShardPages } from "sherd/core/execution/state-machine";
 import { replaceMethods } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
-import { SORTED_SETS } from "./command-names.ts";
+import { LISTS, SORTED_SETS } from "./command-names.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 export const blockingReadBugs: readonly Bug[] = [
@@ -30,5 +30,19 @@ export const blockingReadBugs: readonly Bug[] = [
       "replicas have identical rows",
       "the comparison finds equal replicas",
     ],
+  },
+  {
+    name: "read-ahead-changes-element",
+    what: "the read-ahead of queues overwrites the popped element that it is shown",
+    make: () =>
+      patched(QueueReadAhead, ({ onPop }) => ({
+        onPop(slot, key, end, element, countLeft) {
+          onPop.call(this, slot, key, end, element, countLeft);
+          element.fill(0);
+        },
+      })),
+    commandNames: LISTS,
+    profile: "tight",
+    breaks: ["replicas apply entries identically", "replicas have identical rows"],
   },
 ];

@@ -38,6 +38,7 @@
 export type { ShardMessage } from "../scripting/index.ts";
 export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows } from "./applied.ts";
 export { type ApplyResult, type CacheMiss, ENTRY_APPLIED } from "./apply-result.ts";
+export { QueueReadAhead } from "./cache-misses/queue-read-ahead.ts";
 export type { RestartTracker } from "./cache-misses/restart-tracker.ts";
 export {
   assembledBytesOf,

@@ -17,6 +17,8 @@ const QUEUES_MAX = 64;
 const IDLE_POPS = 4_096;
 /** A missing key is compared with this many of the last ids. A few matches are enough to learn a pattern. */
 const RECENT_IDS = 64;
+/** The ids are forgotten after this many cache misses without a pop. */
+const MISSES_PER_POP_MAX = 1_024;
 /** The windows of all queues together hold about this much. */
 const WINDOWS_BYTES: number = 8 * 1024 * 1024;
 /** A round fetches the queue's own pages in at most this many steps, and likewise the rows of the jobs. */
@@ -64,6 +66,7 @@ export class QueueReadAhead implements PopObserver, MissObserver {
   readonly #recent: { readonly id: string; readonly queue: Queue }[] = [];
   #pops = 0;
   #popsAtLastMiss = 0;
+  #missesSincePop = 0;
 
   constructor(env: Env, state: CommandState, windowJobs: number = QUEUE_WINDOW_JOBS) {
     this.#env = env;
@@ -74,7 +77,9 @@ export class QueueReadAhead implements PopObserver, MissObserver {
   onMiss(slot: Slot, key: string | undefined): void {
     this.#state.context.pops = this;
     this.#popsAtLastMiss = this.#pops;
-    if (key === undefined) return;
+    if (key === undefined || this.#recent.length === 0) return;
+    this.#missesSincePop += 1;
+    if (this.#missesSincePop > MISSES_PER_POP_MAX) this.#recent.length = 0;
     for (const { id, queue } of this.#recent) {
       const pattern = patternOf(databaseOf(slot), key, id);
       if (pattern === undefined || !queue.patterns.add(pattern, id)) continue;
@@ -89,6 +94,7 @@ export class QueueReadAhead implements PopObserver, MissObserver {
     const queue = countLeft < this.#windowMax * BACKLOG_FRACTION_MIN ? undefined : this.#queueOf(slot, key, end);
     if (queue === undefined) return;
     queue.lastPop = this.#pops;
+    this.#missesSincePop = 0;
     queue.covered = Math.max(0, queue.covered - 1);
     if (4 * queue.covered <= 3 * queue.window && queue.covered < countLeft) this.#due.add(queue);
     if (element.length === 0 || element.length > ID_BYTES_MAX) return;
