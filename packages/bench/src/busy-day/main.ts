@@ -47,7 +47,8 @@ const LOADS: Readonly<Record<LoadName, (scale: number) => Load>> = {
   search: searchLoad,
   connections: (scale) => new ConnectionsLoad(scale),
 };
-const SYSTEMS = { sherd, kvrocks, valkey };
+const NODES = { sherd: 3, "one-node": 1 } as const;
+const PEERS = { kvrocks, valkey };
 /** The warm-up takes this share of `--seconds`. */
 const WARM_UP_SHARE = 1 / 3;
 
@@ -67,10 +68,11 @@ const latencyUs = givenLatency === undefined ? 0 : wholeNumber("read-latency-us"
 const loadNames = chosen("loads", LOAD_NAMES);
 const beside = otherBuild(values.beside);
 if (beside !== undefined && values.publish) throw new RangeError("--publish cannot be used with --beside");
-const systems = chosen("only", beside ? ["sherd"] : ["sherd", "kvrocks", "valkey"]).map((name) =>
-  SYSTEMS[name](budgetMib),
-);
-if (beside !== undefined) systems.push(sherd(budgetMib, beside));
+const own = ["sherd", "one-node"] as const;
+const systems = chosen("only", beside ? own : [...own, "kvrocks", "valkey"]).flatMap((name) => {
+  if (name === "kvrocks" || name === "valkey") return PEERS[name](budgetMib);
+  return [sherd(budgetMib, NODES[name]), ...(beside ? [sherd(budgetMib, NODES[name], beside)] : [])];
+});
 
 const slowDisk = latencyUs === 0 ? undefined : new SlowDisk();
 if (slowDisk !== undefined) {
@@ -148,7 +150,7 @@ async function measure(name: LoadName, system: System): Promise<Result> {
   const { processors, model, node } = machine();
   const budget = system.name === "Valkey" ? "" : ` with ${budgetMib} MiB`;
   const host = `Node ${node}, on ${processors} cores (${model})`;
-  const conditions = `${system.name} ${system.version}${budget} was measured for ${seconds} s, with ${host}.`;
+  const conditions = `${system.name.split(",")[0]} ${system.version}${budget} was measured for ${seconds} s, with ${host}.`;
   const failure = faults.size === 0 ? {} : { failure: [...faults].join("; ") };
   return { load: name, title: load.title, unit: load.unit, system: system.name, conditions, phases, ...failure };
 }

@@ -28,7 +28,7 @@ export interface Result {
 /** The content of `packages/bench/results/busy-day.json`: the latest result of each load on each system. */
 export type Results = Readonly<Record<string, Result>>;
 
-const COLUMNS = ["sherd", "Kvrocks", "Valkey"];
+const COLUMNS = ["sherd", "sherd, one node", "Kvrocks", "Valkey"];
 
 const unique = (texts: readonly string[]): string[] => [...new Set(texts)];
 export const waitsOf = ({ p99Ms, maxMs }: Pick<Figures, "p99Ms" | "maxMs">): string =>

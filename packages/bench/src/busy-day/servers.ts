@@ -37,7 +37,7 @@ async function samplesOf({ host, httpPort }: NodeSpec, metric: string): Promise<
   return new Map([...samples].map(([, labels, value]) => [labels as string, Number(value)]));
 }
 
-/** Three nodes with one shard. The loads connect to its leader, so it has no reason to move. */
+/** Three nodes, or one, with one shard. The loads connect to its leader, so it has no reason to move. */
 class SherdServer implements Server {
   port = 0;
   otherPort = 0;
@@ -103,11 +103,12 @@ class SherdServer implements Server {
   }
 }
 
-export function sherd(budgetMib: number, other?: Build): System {
+/** One node compares with Kvrocks and Valkey, which run without replicas. */
+export function sherd(budgetMib: number, nodes: 1 | 3, other?: Build): System {
   requireBundle();
-  const options = { shards: 1, args: ["--memory-mib", `${budgetMib}`], ...(other && { cli: other.cli }) };
+  const options = { nodes, shards: 1, args: ["--memory-mib", `${budgetMib}`], ...(other && { cli: other.cli }) };
   return {
-    name: other?.title ?? "sherd",
+    name: `${other?.title ?? "sherd"}${nodes === 1 ? ", one node" : ""}`,
     version: sherdVersion(other?.cli),
     run: (directory, use) =>
       withCluster({ directory, preset: "redis", ...options }, async (cluster) => {

@@ -37,6 +37,8 @@ const output = new Output("large", values.publish);
 
 /** Cold reads take this share of the keys, so that few of them find a block that an earlier one has cached. */
 const READ_SHARE = 0.01;
+/** Before them, this many reads of other keys let V8 compile the code, as it has in a server that has been running. */
+const WARM_UP_READS = 50_000;
 /** This many of the last keys are checked after the crash. */
 const LAST_KEYS = 10_000;
 /** A node begins its background work 10 seconds after its start. */
@@ -112,8 +114,10 @@ async function measure(server: Server, report: (row: string, cell: string) => vo
   report("restart after `kill -9` when idle", `${rounded(await startCold(server))} s`);
   await backgroundWorkEnded(server);
 
+  const count = data.keys * READ_SHARE;
+  await readKeys(port, data, Math.min(WARM_UP_READS, 5 * count), (n) => scramble(Math.ceil(count) + n) % data.keys);
   dropFromPageCache(directory);
-  const reads = await readKeys(port, data, data.keys * READ_SHARE, (n) => scramble(n) % data.keys);
+  const reads = await readKeys(port, data, count, (n) => scramble(n) % data.keys);
   report("cold reads", `${rounded(reads.perSecond)} keys/s`);
   report("peak RSS", `${rounded(notePeak())} MiB`);
 }
