@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 // This file is CommonJS, because libuv sizes its thread pool at the first use, and loading an ES module is such a use.
+require("./allocator.cjs").configureAllocator();
 require("./environment.cjs");
 
 // V8 may drop or change any flag, so later versions of Node get none here. The compilers keep their defaults in all
@@ -11,6 +12,8 @@ const TESTED_NODE_MAX = 26;
 // factor that V8 itself uses for a busy program.
 if (Number.parseInt(process.versions.node, 10) <= TESTED_NODE_MAX) {
   require("node:v8").setFlagsFromString("--heap-growing-percent=300");
+  // Loading the code would grow the young generation to its maximum. platform/young-generation.ts lets it grow later.
+  if (process.argv[2] === "node") require("node:v8").setFlagsFromString("--semi-space-growth-factor=1");
 }
 
 void import(`../${require("./build.cjs").folder()}/cli/main.js`);

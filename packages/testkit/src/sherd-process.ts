@@ -1,5 +1,16 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, resolve as resolvePath } from "node:path";
 import { fileURLToPath } from "node:url";
+
+/** A node with a supervisor's channel cannot restart itself with the allocator's settings, so it gets them as from `sherd start`. */
+function environmentOf(cli: string): NodeJS.ProcessEnv {
+  const file = resolvePath(dirname(cli), "allocator.cjs");
+  if (!existsSync(file)) return process.env;
+  const { ALLOCATOR_SETTINGS } = createRequire(file)(file) as { readonly ALLOCATOR_SETTINGS: NodeJS.ProcessEnv };
+  return { ...ALLOCATOR_SETTINGS, ...process.env };
+}
 
 /** The built executable that users run. The relative path is the same from the sources and from the build. */
 export const SHERD_CLI: string = fileURLToPath(new URL("../../server/bin/sherd.cjs", import.meta.url));
@@ -27,7 +38,7 @@ export class SherdProcess {
    */
   constructor(args: readonly string[], runner: readonly string[] = [], cli: string = SHERD_CLI) {
     const [program, ...rest] = [...runner, process.execPath, cli, ...args] as [string, ...string[]];
-    this.#child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe", "ipc"] });
+    this.#child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe", "ipc"], env: environmentOf(cli) });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => {
         this.output += text;

@@ -46,4 +46,5 @@ if (chosen.length > 0) {
   );
 }
 output.print(run.report());
+if (run.excesses().length > 0) throw new Error(run.excesses().join("\n"));
 output.finish();

@@ -74,6 +74,17 @@ export class Run {
     process.stderr.write(`${row}: ${JSON.stringify(figures)}\n`);
   }
 
+  /** Describes the steps after which a node had used more than its budget. */
+  excesses(): string[] {
+    const { memoryMib, figures } = this.state;
+    return Object.entries(figures)
+      .filter(([, { peakMib }]) => peakMib > memoryMib)
+      .map(
+        ([row, { peakMib }]) =>
+          `${TITLES[row as Row]}: a node has used ${whole(peakMib)} MiB of a budget of ${whole(memoryMib)}`,
+      );
+  }
+
   report(): string {
     const { keys, memoryMib, figures } = this.state;
     const rows = (Object.keys(TITLES) as Row[]).flatMap((row) =>

@@ -72,8 +72,17 @@ export const DISK: Gauge<ProcessSample> = {
 /** The engine rewrites the manifest of a store of this size with the first change after 64 KiB. */
 export const MANIFEST: Gauge<ProcessSample> = sizeUpTo("manifest", 72, "KiB");
 
+export const NODE_BUDGET_MIB = 384;
+
 const NODE_GAUGES: readonly Gauge<ProcessSample>[] = [
   RESIDENT,
+  {
+    name: "peak RSS",
+    unit: "MiB",
+    read: (one) => one.residentBytesMax,
+    tolerance: Number.POSITIVE_INFINITY,
+    limit: NODE_BUDGET_MIB,
+  },
   HEAP,
   { name: "buffers", unit: "MiB", read: metric("nodejs_external_memory_bytes"), tolerance: 12 },
   { name: "engine memory", unit: "MiB", read: metric("sherd_engine_memory_bytes"), tolerance: 12 },

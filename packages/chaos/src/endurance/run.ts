@@ -2,12 +2,13 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ProcessCluster, ProxyProcess, SherdProcess, sherd } from "@sherd/testkit";
+import { NODE_BUDGET_MIB } from "./gauges.ts";
 import { type Load, OUTAGE_MS_MAX, startLoad } from "./load/index.ts";
 import { diskUsage, metricsOf, processUsage } from "./measure.ts";
 import { ARCHIVER, PROXY, type ProcessSample, RESTARTED_NODE, type RunRecord } from "./records.ts";
 
 /** The row cache is small, so that it fills early and cannot hide a leak by shrinking. */
-const NODE_ARGS = ["--memory-mib", "384", "--cache-mib", "16"];
+const NODE_ARGS = ["--memory-mib", `${NODE_BUDGET_MIB}`, "--cache-mib", "16"];
 /** This is 86 seconds. */
 const KEEP_DAYS = "0.001";
 const SAMPLES = { countMax: 1_440, periodSecondsMin: 3 };

@@ -65,6 +65,7 @@ test("a healthy run passes", () => expect(faultsOf(runWith())).toEqual([]));
 
 test.each<[string, SampleEdit]>([
   ["node-1: RSS", ({ processes, seconds }) => (processes["node-1"].residentBytes += 50_000 * seconds)],
+  ["node-1: peak RSS", ({ processes }) => (processes["node-1"].residentBytesMax = 385 * MIB)],
   ["node-1: old heap", ({ processes, seconds }) => (processes["node-1"].metrics[OLD_SPACE] += 2_000 * seconds)],
   ["node-1: manifest", ({ processes }) => (processes["node-1"].bytes.manifest *= 2)],
   [

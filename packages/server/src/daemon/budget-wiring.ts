@@ -3,11 +3,12 @@
 import { isMainThread } from "node:worker_threads";
 import { type MemoryBudget, RateLimitedLog } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
+import type { Node } from "../core/node/index.ts";
 import type { RaftCore } from "../core/raft/index.ts";
 import type { Store, StoreOptions } from "../core/storage/store/index.ts";
 import { indexedEntriesMaxFor, type LogOptions } from "../core/storage/wal/index.ts";
 import type { LevelEngineOptions, ThreadEngine } from "../platform/leveldb/index.ts";
-import { availableMemory, ThreadHeap } from "../platform/memory.ts";
+import { availableMemory, returnsFreedMemory, ThreadHeap } from "../platform/memory.ts";
 import { limitYoungGeneration } from "../platform/young-generation.ts";
 import { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig } from "./node-config.ts";
@@ -37,11 +38,18 @@ export const storeLimits = (budget: MemoryBudget): StoreOptions => ({
   fetchedBytesMax: budget.fetchedBytes,
 });
 
+interface BudgetedParts {
+  readonly engine: ThreadEngine;
+  readonly store: Store;
+  readonly raft: RaftCore;
+  readonly node: Node;
+}
+
 /** Creates the controller, and logs how the budget is divided. */
 export function controlMemory(
   budget: MemoryBudget,
   { log }: Pick<Env, "log">,
-  { engine, store, raft }: { readonly engine: ThreadEngine; readonly store: Store; readonly raft: RaftCore },
+  { engine, store, raft, node }: BudgetedParts,
   { clients }: NodeTls,
 ): MemoryController {
   limitYoungGeneration(budget.totalBytes * YOUNG_GENERATION_FRACTION);
@@ -51,6 +59,8 @@ export function controlMemory(
     heap,
     // An embedded node shares its process with a program that the budget does not limit.
     residentBytes: isMainThread ? () => heap.residentBytes : () => 0,
+    returnsFreedMemory: isMainThread && returnsFreedMemory(budget.rowCacheBytes),
+    searchBytes: () => node.components.host.indexing.searchBytes + node.aggregationMemory.bytes,
     engineBytes: engine.memoryBytes,
     raftBytes: () => raft.counters.heldBytes,
     tlsConnections: () => clients?.identity.connections ?? 0,

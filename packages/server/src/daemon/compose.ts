@@ -183,7 +183,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
     savedUsers,
   });
   if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
-  const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft }, tls);
+  const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft, node }, tls);
   recordStart(env.eventLog, config.name, config.bootCounter);
   cleanup.add("the event of the stop", () => recordStop(env.eventLog, config.name));
   return { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };

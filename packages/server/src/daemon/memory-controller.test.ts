@@ -19,14 +19,29 @@ class Model {
   warnings = 0;
   hasIndexes = false;
 
-  constructor(totalMib: number, cacheMib?: number) {
+  searchBytes = 0;
+  readonly heap = {
+    bytes: () => this.heapBytes,
+    collections: 0,
+    collect: () => {
+      this.garbageBytes = 0;
+      this.heap.collections += 1;
+    },
+    trims: 0,
+    trim: () => {
+      this.heap.trims += 1;
+    },
+    growthBytes: 0,
+    limitGrowth: (bytes: number) => {
+      this.heap.growthBytes = bytes;
+    },
+  };
+
+  constructor(totalMib: number, cacheMib?: number, returnsFreedMemory = false) {
     this.controller = new MemoryController(memoryBudget(totalMib * MIB, cacheMib && cacheMib * MIB), {
-      heap: {
-        bytes: () => this.heapBytes,
-        collect: () => {
-          this.garbageBytes = 0;
-        },
-      },
+      heap: this.heap,
+      returnsFreedMemory,
+      searchBytes: () => this.searchBytes,
       engineBytes: () => this.engineBytes,
       raftBytes: () => 0,
       tlsConnections: () => this.tlsConnections,
@@ -215,4 +230,56 @@ test("under pressure, the key index leaves room for search indexes too", () => {
   node.hasIndexes = true;
   node.run(1, 0);
   expect(node.controller.keyIndexLimitBytes).toBe(8 * MIB);
+});
+
+test("if freed memory leaves RSS, the row cache gets the reserves, and yields when RSS shows another user", () => {
+  const node = new Model(384, undefined, true);
+  let hiddenBytes = 110 * MIB;
+  const peakOver = (ticks: number): number => {
+    let peak = 0;
+    for (let tick = 0; tick < ticks; tick += 1) {
+      node.residentBytes = hiddenBytes + node.run(1, 2);
+      peak = Math.max(peak, node.residentBytes);
+    }
+    return peak;
+  };
+  expect(peakOver(200)).toBeLessThan(384 * MIB);
+  expect(node.cacheBytes).toBeGreaterThan(new Model(384).cacheBytes + 50 * MIB);
+  hiddenBytes += 60 * MIB;
+  peakOver(60);
+  expect(peakOver(200)).toBeLessThan(384 * MIB);
+});
+
+test("searches take their memory from the row cache at once", () => {
+  const node = new Model(1_024);
+  const full = node.cacheBytes;
+  node.searchBytes = 200 * MIB;
+  node.run(1, 0);
+  expect(node.cacheBytes).toBe(full - 200 * MIB);
+  node.searchBytes = 0;
+  node.run(1_000, 0);
+  expect(node.cacheBytes).toBe(full);
+});
+
+test("V8 is asked to collect before a collection must be forced, and the result lowers the cache's limit", () => {
+  const node = new Model(1_024);
+  const full = node.cacheBytes;
+  node.otherBytes += 20 * MIB;
+  node.run(3, 0);
+  expect(node.heap.growthBytes).toBeLessThan(102 * MIB);
+  node.heap.collect();
+  node.run(2, 0);
+  expect([node.cacheBytes, node.controller.forcedCollections]).toEqual([full - 20 * MIB, 0]);
+});
+
+test("free pages are given back only while RSS is high and grows", () => {
+  const trimsAfter = (fromMib: number, mibPerTick: number): number => {
+    const node = new Model(1_024);
+    for (let tick = 0; tick < 100; tick += 1) {
+      node.residentBytes = (fromMib + tick * mibPerTick) * MIB;
+      node.run(1, 0);
+    }
+    return node.heap.trims;
+  };
+  expect([trimsAfter(500, 1), trimsAfter(900, 1), trimsAfter(900, 0)]).toEqual([0, 5, 1]);
 });

@@ -3,12 +3,22 @@ import type { Heap } from "../platform/memory.ts";
 
 const MIB = 1024 * 1024;
 /**
- * The memory that is not measured while the node runs: Node's code, the compiled WebAssembly, the stacks, the heaps of
- * the engine's threads, and the buffers that those threads have sent. The sizes fit Node 20 and Node 26.
+ * The least memory of the runtime: Node's code, the compiled code, the stacks, the heaps of the engine's threads, and
+ * what the C library holds for them. RSS shows if it is more.
  */
-const RUNTIME_BYTES = (Number.parseInt(process.versions.node, 10) > 20 ? 148 : 124) * MIB;
-/** The part of the budget for memory that has been freed, but that the C library has not reused or given back. */
+const RUNTIME_BYTES = (Number.parseInt(process.versions.node, 10) > 20 ? 104 : 88) * MIB;
+/** If the C library keeps freed memory, the runtime takes this much more, mostly for what V8's compilers have freed. */
+const KEPT_RUNTIME_BYTES = 40 * MIB;
+/** In that case, at least this part of the budget is left for further memory that it keeps. */
 const FRAGMENTATION_FRACTION = 1 / 8;
+/** The weight of a tick in the average of the RSS that nothing explains. A collection frees its buffers a little later. */
+const UNEXPLAINED_WEIGHT = 1 / 8;
+/** Above this part of the budget, free pages are given back whenever RSS has grown by this much, but at most once a second. */
+const TRIM_FROM_FRACTION = 3 / 4;
+const TRIM_GROWTH_BYTES = 8 * MIB;
+const TRIM_TICKS_MIN = 20;
+/** The row cache takes the memory of searches back at this rate per tick, so that it does not refill between them. */
+const SEARCH_DECAY = 0.98;
 /** The part of the budget that stays free for what RSS gains after the row cache has filled. */
 const MARGIN_FRACTION = 1 / 32;
 /** When RSS is within this part of the budget, less garbage is tolerated. */
@@ -24,6 +34,8 @@ const UNEXPLAINED_FRACTION_MAX = 1 / 4;
 const KEY_INDEX_BYTES_MAX = 4096 * MIB;
 /** The part of the budget for garbage. The smaller it is, the more often a full garbage collection has to be forced. */
 const GARBAGE_FRACTION = 1 / 10;
+/** V8 is asked to collect when garbage has filled this part of its room, so that a collection rarely has to be forced. */
+const EARLY_COLLECTION_FRACTION = 3 / 4;
 const GARBAGE_BYTES_MAX = 512 * MIB;
 /** The row cache keeps this much under any pressure, so that hot keys do not go to the engine. */
 const ROW_CACHE_BYTES_MIN = 16 * MIB;
@@ -38,6 +50,10 @@ export interface MemoryUsers {
   readonly heap: Heap;
   /** Returns the RSS of the process, or 0 if it says nothing about the node. */
   residentBytes(): number;
+  /** True if the memory of evicted rows leaves RSS, so that any other user can take it. */
+  readonly returnsFreedMemory: boolean;
+  /** Returns the memory that searches and aggregations have reserved. It is part of the heap. */
+  searchBytes(): number;
   /** Returns the memory of the storage engine. */
   engineBytes(): number;
   /** Returns the size of the entries in the Raft core. */
@@ -59,7 +75,7 @@ export interface MemoryUsers {
  *
  * It measures the heap instead of adding up queues, so it sees every user of memory. A measurement includes garbage,
  * and therefore only gives an upper bound. That is enough to raise the cache's limit. The limit is lowered only after a
- * forced garbage collection, which happens when the heap has outgrown the budget. V8 does not know the budget, and
+ * full garbage collection, which is forced when the heap has outgrown the budget. V8 does not know the budget, and
  * would let garbage grow with the size of the cache.
  */
 export class MemoryController implements BudgetUse {
@@ -74,10 +90,17 @@ export class MemoryController implements BudgetUse {
   #raftPeakBytes = 0;
   /** The largest size of the heap whose memory the process may still hold, and can reuse. */
   #heapPeakBytes = 0;
-  /** The lowest measurement of the heap's other users since the last forced garbage collection. */
+  #unexplainedBytes = 0;
+  #searchBytes = 0;
+  #ticksSinceTrim = 0;
+  /** The lowest RSS since the last trim. */
+  #residentLowBytes = Number.POSITIVE_INFINITY;
+  /** The lowest measurement of the heap's other users since the last full garbage collection. */
   #othersBytes = Number.POSITIVE_INFINITY;
   #hasJustCollected = false;
-  /** The smallest size of the heap since the last forced garbage collection. */
+  /** The collections of the heap that have been taken into account. */
+  #collections = 0;
+  /** The smallest size of the heap since the last full garbage collection. */
   #lowBytes = 0;
   /** The largest size of the row cache and the key index since then. */
   #cachePeakBytes = 0;
@@ -93,6 +116,7 @@ export class MemoryController implements BudgetUse {
   tick(): void {
     const users = this.#users;
     const { memtableBytes } = this.#budget;
+    this.#trimIfDue();
     const heapBytes = users.heap.bytes();
     const heapBytesMax = this.#measureHeapLimit(heapBytes);
     const rows = users.rows();
@@ -101,9 +125,14 @@ export class MemoryController implements BudgetUse {
     if (this.#hasJustCollected || othersBytes < this.#othersBytes) this.#othersBytes = othersBytes;
     const hasIndexes = users.hasIndexes?.() === true;
     const indexingBytes = hasIndexes ? Math.min(INDEXING_BYTES_MAX, this.#budget.totalBytes * INDEXING_FRACTION) : 0;
-    const usedBytes = this.#garbageBytes + memtableBytes + this.#othersBytes + indexingBytes;
+    this.#searchBytes = Math.max(users.searchBytes(), Math.floor(SEARCH_DECAY * this.#searchBytes));
+    // A full memtable may take half of the room for garbage, which then only has to be collected more often.
+    const reservedBytes = this.#garbageBytes + Math.max(0, memtableBytes - this.#garbageBytes / 2);
+    const usedBytes = reservedBytes + this.#othersBytes + indexingBytes;
     this.#divide(Math.floor(heapBytesMax - usedBytes), rows.keyIndexBytes, hasIndexes);
     this.#lowBytes = this.#hasJustCollected ? heapBytes : Math.min(this.#lowBytes, heapBytes);
+    const liveBytes = this.#othersBytes + cachedBytes + rows.memtableBytes;
+    users.heap.limitGrowth(EARLY_COLLECTION_FRACTION * Math.max(this.#garbageBytes, heapBytesMax - liveBytes));
     this.#cachePeakBytes = Math.max(this.#cachePeakBytes, cachedBytes);
     // A garbage collection is pointless unless the heap has grown since the last one.
     const isOver = heapBytes > heapBytesMax && heapBytes - this.#lowBytes >= this.#garbageBytes / 2;
@@ -113,28 +142,55 @@ export class MemoryController implements BudgetUse {
     // V8's heap cannot reuse the memory of evicted rows, so its garbage adds to RSS even while the heap is small.
     const isNearBudget = users.residentBytes() > this.#budget.totalBytes * (1 - NEAR_BUDGET_FRACTION);
     const isCrowded = isNearBudget && heapBytes - this.#lowBytes >= this.#garbageBytes / 3;
-    this.#hasJustCollected = isOver || hasReleased || hasEvicted || isCrowded;
-    if (!this.#hasJustCollected) return;
+    const mustCollect = isOver || hasReleased || hasEvicted || isCrowded;
+    // The next tick measures the result of V8's own collection too, because its buffers are freed a little later.
+    this.#hasJustCollected = mustCollect || users.heap.collections !== this.#collections;
+    this.#collections = users.heap.collections + (mustCollect ? 1 : 0);
+    if (!mustCollect) return;
     this.#cachePeakBytes = cachedBytes;
     this.forcedCollections += 1;
     users.heap.collect();
   }
 
-  /**
-   * Returns how large the heap may become. The C library keeps the memory of evicted rows, and the engine cannot reuse
-   * it. So the heap must never take what the engine will need later, or what RSS shows to be in use elsewhere.
-   */
+  /** Small buffers and V8's compilers leave free pages in the C library's heaps, which can add up to 100 MiB. */
+  #trimIfDue(): void {
+    const residentBytes = this.#users.residentBytes();
+    this.#ticksSinceTrim += 1;
+    this.#residentLowBytes = Math.min(this.#residentLowBytes, residentBytes);
+    const isHigh = residentBytes > this.#budget.totalBytes * TRIM_FROM_FRACTION;
+    const hasGrown = residentBytes - this.#residentLowBytes >= TRIM_GROWTH_BYTES;
+    if (!isHigh || !hasGrown || this.#ticksSinceTrim < TRIM_TICKS_MIN) return;
+    this.#users.heap.trim();
+    this.#ticksSinceTrim = 0;
+    this.#residentLowBytes = Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns how large the heap may become. */
   #measureHeapLimit(heapBytes: number): number {
-    const { totalBytes, tableCacheBytes, blockCacheBytes, flushBytes } = this.#budget;
+    const { totalBytes, flushBytes } = this.#budget;
     this.engineBytes = this.#users.engineBytes();
     this.#raftPeakBytes = Math.max(this.#raftPeakBytes, this.#users.raftBytes());
-    const fixedBytes = RUNTIME_BYTES + this.#raftPeakBytes + this.#measureTlsBytes();
-    const heldBytes = Math.max(0, this.#users.residentBytes() - fixedBytes - this.engineBytes);
+    const outsideBytes = RUNTIME_BYTES + this.#raftPeakBytes + this.#measureTlsBytes() + this.engineBytes;
+    const heldBytes = this.#users.residentBytes() - outsideBytes;
+    if (!this.#users.returnsFreedMemory) return totalBytes - outsideBytes - this.#keptBytes(heldBytes, heapBytes);
+    const unexplainedBytes = Math.min(Math.max(0, heldBytes - heapBytes), totalBytes * UNEXPLAINED_FRACTION_MAX);
+    this.#unexplainedBytes += UNEXPLAINED_WEIGHT * (unexplainedBytes - this.#unexplainedBytes);
+    // The engine can grow by a flush at once.
+    return totalBytes - outsideBytes - this.#unexplainedBytes - flushBytes - totalBytes * MARGIN_FRACTION;
+  }
+
+  /**
+   * Returns the reserve that is needed if the C library keeps the memory of evicted rows. Only the heap can reuse that.
+   * So the heap must never take what the engine will need later, or what RSS shows to be in use elsewhere.
+   */
+  #keptBytes(residentBytes: number, heapBytes: number): number {
+    const { totalBytes, tableCacheBytes, blockCacheBytes, flushBytes } = this.#budget;
+    const heldBytes = Math.max(0, residentBytes - KEPT_RUNTIME_BYTES);
     this.#heapPeakBytes = Math.min(heldBytes, Math.max(this.#heapPeakBytes, heapBytes));
     const unexplainedBytes = Math.min(heldBytes - this.#heapPeakBytes, totalBytes * UNEXPLAINED_FRACTION_MAX);
     const engineGrowthBytes = Math.max(0, tableCacheBytes + blockCacheBytes + 2 * flushBytes - this.engineBytes);
     const reservedBytes = engineGrowthBytes + unexplainedBytes + totalBytes * MARGIN_FRACTION;
-    return totalBytes - fixedBytes - this.engineBytes - Math.max(reservedBytes, totalBytes * FRAGMENTATION_FRACTION);
+    return KEPT_RUNTIME_BYTES + Math.max(reservedBytes, totalBytes * FRAGMENTATION_FRACTION);
   }
 
   #measureTlsBytes(): number {
@@ -152,7 +208,10 @@ export class MemoryController implements BudgetUse {
     // The entries of cached rows can take the index a little beyond its limit, which is no reason to shrink it.
     const hasNothingLeft = usedByIndexBytes > freeBytes;
     this.#users.limitKeyIndex(indexLimit, hasNothingLeft ? indexLimit * 1.125 : Number.POSITIVE_INFINITY);
-    const limit = Math.min(rowCacheBytes, Math.max(ROW_CACHE_BYTES_MIN, freeBytes - usedByIndexBytes));
+    const limit = Math.min(
+      rowCacheBytes,
+      Math.max(ROW_CACHE_BYTES_MIN, freeBytes - usedByIndexBytes - this.#searchBytes),
+    );
     if (limit !== this.rowCacheLimitBytes) this.#users.limitRowCache(limit);
     this.rowCacheLimitBytes = limit;
   }

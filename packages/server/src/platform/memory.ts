@@ -1,7 +1,11 @@
+import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { constants, PerformanceObserver, type PerformanceObserverEntryList } from "node:perf_hooks";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { isMainThread } from "node:worker_threads";
 import { inheritedMemoryLimit } from "./cgroup.ts";
+import { loadMallocTrim } from "./malloc-trim.ts";
 
 export interface AvailableMemory {
   readonly bytes: number;
@@ -20,26 +24,70 @@ export function availableMemory(host: number = sharedMemoryBytes()): AvailableMe
   return limit > 0 && limit < host ? { bytes: limit, isLimit: true } : { bytes: host, isLimit: false };
 }
 
+const INITIAL_ENVIRONMENT = "/proc/self/environ";
+/** The size of a block of the row cache. */
+const MAPPED_BYTES_MAX = 256 * 1024;
+
+/** glibc maps this much in such blocks, and takes further ones from its heap. */
+const MAPPED_TOTAL_BYTES_MAX = 16_384 * MAPPED_BYTES_MAX;
+
+/**
+ * Whether the process has started with the settings of `bin/allocator.cjs`, and they cover a row cache of this size.
+ * Evicted rows then leave its RSS.
+ */
+export function returnsFreedMemory(cacheBytes: number): boolean {
+  if (cacheBytes > MAPPED_TOTAL_BYTES_MAX) return false;
+  const environment = existsSync(INITIAL_ENVIRONMENT) ? readFileSync(INITIAL_ENVIRONMENT, "latin1") : "";
+  return Number(/(?:^|\0)MALLOC_MMAP_THRESHOLD_=(\d+)/.exec(environment)?.[1]) <= MAPPED_BYTES_MAX;
+}
+
 /** The JavaScript memory of one thread. */
 export interface Heap {
   /** The size of the heap and of all buffers, including garbage but not WebAssembly memories. */
   bytes(): number;
   /** Runs a full garbage collection. A background thread frees the buffers a few milliseconds later. */
   collect(): void;
+  /**
+   * Asks V8 to start a collection by itself before its objects have grown by this much. That one is incremental, so it
+   * pauses the thread far more briefly than `collect`. The limit takes effect after the next collection.
+   */
+  limitGrowth(bytes: number): void;
+  /** Gives the free pages of the C library back to the system, where that is possible. */
+  trim(): void;
+  /** The number of full collections so far, including those that V8 has started. */
+  readonly collections: number;
 }
 
 /** `process.memoryUsage` reads a file, so it is called again only when V8's own counters have moved by this much. */
 const REMEASURE_BYTES = 1024 * 1024;
 
+/** `bin/sherd.cjs` starts with this, and says why. */
+const GROWTH_PERCENT_MAX = 300;
+/** Flags would also affect a program that embeds the node. `bin/sherd.cjs` has the same limit for the version. */
+const MAY_SET_FLAGS = isMainThread && Number.parseInt(process.versions.node, 10) <= 26;
+
 export class ThreadHeap implements Heap {
   /** The RSS of the process when `bytes` last measured the heap. */
   residentBytes = 0;
+  collections = 0;
   #bytes = 0;
+  #usedBytes = 1;
   #counted = Number.NEGATIVE_INFINITY;
+  #growthPercent = GROWTH_PERCENT_MAX;
+  #trim: (() => void) | undefined;
   #gc: (() => void) | undefined;
+
+  constructor() {
+    const count = (list: PerformanceObserverEntryList): void => {
+      for (const { detail } of list.getEntries() as readonly { readonly detail?: unknown }[])
+        if ((detail as { readonly kind: number }).kind === constants.NODE_PERFORMANCE_GC_MAJOR) this.collections += 1;
+    };
+    new PerformanceObserver(count).observe({ entryTypes: ["gc"] });
+  }
 
   bytes(): number {
     const { used_heap_size: used, external_memory: external } = getHeapStatistics();
+    this.#usedBytes = used;
     if (Math.abs(used + external - this.#counted) >= REMEASURE_BYTES) {
       this.#counted = used + external;
       const { heapTotal, arrayBuffers, rss } = process.memoryUsage();
@@ -47,6 +95,18 @@ export class ThreadHeap implements Heap {
       this.#bytes = heapTotal + arrayBuffers;
     }
     return this.#bytes;
+  }
+
+  limitGrowth(bytes: number): void {
+    const percent = Math.min(GROWTH_PERCENT_MAX, Math.ceil((10 * bytes) / this.#usedBytes) * 10);
+    if (MAY_SET_FLAGS && percent !== this.#growthPercent) setFlagsFromString(`--heap-growing-percent=${percent}`);
+    this.#growthPercent = percent;
+  }
+
+  trim(): void {
+    this.#trim ??= loadMallocTrim() ?? (() => {});
+    this.#trim();
+    this.#counted = Number.NEGATIVE_INFINITY;
   }
 
   collect(): void {

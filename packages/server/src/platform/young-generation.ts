@@ -2,11 +2,11 @@ import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { isMainThread } from "node:worker_threads";
 
-/** V8's default for `--semi-space-growth-factor`. */
-const GROWTH_FACTOR = 2;
+/** The young generation starts small, and a small one is slow. This factor lets it reach its usual size in one step. */
+const GROWTH_FACTOR_MAX = 8;
 
 let observer: PerformanceObserver | undefined;
-let factor = GROWTH_FACTOR;
+let factor: number | undefined;
 
 /**
  * Keeps V8's young generation, which has two semi-spaces, from growing beyond `bytesMax`, but does not shrink it. A
@@ -19,7 +19,7 @@ let factor = GROWTH_FACTOR;
 export function limitYoungGeneration(bytesMax: number): void {
   if (!isMainThread) return;
   const adjust = (): void => {
-    const wanted = 2 * semiSpaceBytes() * GROWTH_FACTOR > bytesMax ? 1 : GROWTH_FACTOR;
+    const wanted = Math.max(1, Math.min(GROWTH_FACTOR_MAX, Math.floor(bytesMax / (2 * semiSpaceBytes()))));
     if (wanted !== factor) setFlagsFromString(`--semi-space-growth-factor=${wanted}`);
     factor = wanted;
   };

@@ -1,3 +1,4 @@
+import type { MemoryPool } from "../aggregation/index.ts";
 import {
   type GroupId,
   type LargeRequestLimits,
@@ -122,6 +123,7 @@ export interface NodeApi {
   >;
   /** A long merge of search results must take its turn here. */
   readonly longSearches: LongSearches;
+  readonly aggregationMemory: MemoryPool;
   /** The caller must also be admitted here before it executes a client's write. */
   readonly slowdown: Pick<WriteGate, "admits" | "refuses">;
   /** A client's write to a shard must be admitted by that shard's budget, and be counted there. */

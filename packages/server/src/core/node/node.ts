@@ -3,6 +3,7 @@ import {
   type LargeRequestLimits,
   META_GROUP,
   type NodeId,
+  REPLY_BYTES_MAX,
   type RequestLimits,
   type Rules,
   requestLimitsAt,
@@ -88,6 +89,7 @@ export class Node implements NodeApi {
   readonly log: Log;
   readonly admission: AdmissionControl;
   readonly longSearches: LongSearches;
+  readonly aggregationMemory: NodeApi["aggregationMemory"];
   readonly slowdown: NodeApi["slowdown"];
   readonly writeBudgets: NodeApi["writeBudgets"];
   readonly components: NodeComponents;
@@ -107,6 +109,8 @@ export class Node implements NodeApi {
     this.components = wireNode(options);
     this.admission = this.components.admission;
     this.longSearches = this.components.host.indexing.longSearches;
+    const { readBytesMax } = this.admission.replies.limits;
+    this.aggregationMemory = { bytes: 0, bytesMax: Math.min(REPLY_BYTES_MAX, readBytesMax) };
     this.slowdown = new WriteGate(this.components.writeLimiter, this.components.dataSize.slowdown);
     this.writeBudgets = this.components.writeBudgets;
     this.recovery = this.components.recovery;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { Work } from "../../segments/index.ts";
-import { AdmissionControl } from "../admission/index.ts";
+import { ADMISSION_LIMITS, AdmissionControl } from "../admission/index.ts";
 import { Task } from "./task.ts";
 
-test("long work takes only two time slices of an iteration, however many tasks there are", () => {
+test("long work ends with the time of its iteration, however many tasks there are", () => {
   let nowMs = 0;
   function* endless(): Work {
     for (;;) {
@@ -16,7 +16,7 @@ test("long work takes only two time slices of an iteration, however many tasks t
   for (let tasks = 1; tasks <= 3; tasks += 1) {
     const task = new Task({ env, admission }, endless(), expect.unreachable as () => void);
     admission.runIteration();
-    expect([nowMs, task.hasEnded]).toEqual([6 * tasks, false]);
+    expect([nowMs, task.hasEnded]).toEqual([ADMISSION_LIMITS.iterationMs * tasks, false]);
   }
 });
 

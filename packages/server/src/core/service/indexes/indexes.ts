@@ -1,5 +1,5 @@
 import { parseAggregateOptions } from "../../aggregation/index.ts";
-import { latin1, latin1Bytes, REPLY_BYTES_MAX, SherdError, u32At } from "../../base/index.ts";
+import { latin1, latin1Bytes, SherdError, u32At } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import { SlicedTasks } from "../../execution/admission/index.ts";
 import {
@@ -75,12 +75,7 @@ export class Indexes {
       return prefix + rounds.toString(36);
     };
     this.#searches = { node, running, newId, merges: new SlicedTasks(node.admission, () => node.nowMs) };
-    const pool = {
-      bytes: 0,
-      get bytesMax(): number {
-        return Math.min(REPLY_BYTES_MAX, node.admission.replies.limits.readBytesMax);
-      },
-    };
+    const pool = node.aggregationMemory;
     const cursors = new Cursors(node, pool, randomBytes);
     this.cursorCommands = new CursorCommands(node, cursors);
     const newSeed = (): number => u32At(randomBytes(4), 0);
