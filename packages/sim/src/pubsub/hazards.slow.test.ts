@@ -237,7 +237,8 @@ test("concurrent publishers of all kinds wait for a hanging follower only once",
     send(...commands);
     scenario.runFor(10);
   }
-  scenario.runFor(1_100);
+  // One wait takes a second, plus up to 200 ms for ticks and publish records. Two would take 2 s.
+  scenario.runFor(1_300);
   for (const { replies, commands } of clients) expect(replies).toHaveLength(commands.length);
 });
 

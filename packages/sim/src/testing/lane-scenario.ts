@@ -80,8 +80,12 @@ export class LaneScenario extends ProxyScenario {
 
   /** Repeats the pipeline until all of it has used lanes. */
   openLanes(client: TestClient, ...lines: Line[]): void {
+    const { counts } = this.proxy;
+    const { laneFallbacks } = counts;
     for (let tries = 1; this.trace(client, ...lines).onLanes < lines.length; tries += 1) {
-      expect(tries, `tries until ${lines[0]?.toString()} uses a lane`).toBeLessThan(OPENING_TRIES_MAX);
+      // On a shared site, a leader may just have followed the traffic of an earlier test. The proxy then begins again.
+      const triesMax = OPENING_TRIES_MAX * (counts.laneFallbacks > laneFallbacks ? 2 : 1);
+      expect(tries, `tries until ${lines[0]?.toString()} uses a lane`).toBeLessThan(triesMax);
       this.runFor(tries * tries * 5);
     }
   }
