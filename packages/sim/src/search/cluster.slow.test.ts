@@ -97,12 +97,12 @@ test("slots move in ranges that the destination indexes one at a time", () => {
   run.ask(CREATE, ...Array.from({ length: 400 }, (_, at) => `HSET d:${at} t a ${fields}`));
   const node = run.host.node!;
   const hasImportedWhileBuilding: boolean[] = [];
-  reshard(run, { kind: "shards", count: 2 }, () => {
-    const { indexes, stateMachine } = node.replicaOf(node.map.shards[1]?.group ?? groupId(1))!;
-    if (indexes?.state === "building")
-      hasImportedWhileBuilding.push(stateMachine.slotSource?.ownership.import !== undefined);
-    run.runFor(1);
+  node.onIterationEnd(() => {
+    const destination = node.replicaOf(node.map.shards[1]?.group ?? groupId(1));
+    if (destination?.indexes?.state === "building")
+      hasImportedWhileBuilding.push(destination.stateMachine.slotSource?.ownership.import !== undefined);
   });
+  reshard(run, { kind: "shards", count: 2 }, () => run.runFor(1));
   expect([...new Set(hasImportedWhileBuilding), run.count()]).toEqual([false, "[[400]]"]);
   // The 8,192 slots would otherwise move in four ranges. The ranges double, because each is indexed quickly.
   expect(run.cluster.handovers.all.length).toBeGreaterThan(4);

@@ -111,7 +111,7 @@ test("a long list keeps its order when it is encoded in steps", () => {
 
 test("memory is limited, and is released however an aggregation or a cursor ends", () => {
   const { ask, node } = aggregatingWorld(100);
-  node.replyLimits.readBytesMax = 1_000_000;
+  node.aggregationMemory.bytesMax = 1_000_000;
   const wide = (bytes: number, rest: string): Shown =>
     ask(`FT.AGGREGATE i * APPLY '${"x".repeat(bytes)}' AS x ${rest}`);
   for (let round = 0; round < 3; round += 1) {

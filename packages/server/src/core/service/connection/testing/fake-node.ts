@@ -103,7 +103,7 @@ export class FakeNode implements NodeApi {
   readonly exceptions: NodeApi["exceptions"] = RETHROW;
   readonly meter: NodeApi["meter"] = { add: () => {} };
   readonly longSearches: LongSearches = new LongSearches({ longSearchesMax: 4, longMergeHits: 10_000 });
-  readonly aggregationMemory: NodeApi["aggregationMemory"] = { bytes: 0, bytesMax: 2 ** 29 };
+  readonly aggregationMemory: { bytes: number; bytesMax: number } = { bytes: 0, bytesMax: 2 ** 29 };
   largeRequests: LargeRequestLimits = LARGE_REQUEST_LIMITS;
   readonly id: NodeId;
   map: ClusterMap;
