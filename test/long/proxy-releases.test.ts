@@ -2,7 +2,7 @@
  * Proxies of 0.8.0 and of this release keep their promise while the nodes are upgraded from 0.8.0 and rolled back, each
  * after a kill (needs npm).
  *
- * Counters and ordered pipelines run on three shards. The new proxies use lanes once the nodes offer them.
+ * Counters, ordered pipelines and searches run on three shards. The new proxies use lanes once the nodes offer them.
  */
 import { RespConnection } from "@sherd/client";
 import { type ProxyProcess, sherd } from "@sherd/testkit";
@@ -49,6 +49,20 @@ function runClients(loops: Loops, name: string, { host, port }: ProxyProcess): (
   return () => Math.min(...counts);
 }
 
+/** Each round writes a document and finds it. A few have a word so long that this release stores its block in pieces. */
+function runSearches(loops: Loops, name: string, { host, port }: ProxyProcess): () => number {
+  const connection = new RespConnection({ host, port, replyTimeoutMs: 60_000 });
+  onTestFinished(() => connection.destroy());
+  let count = 0;
+  loops.repeat(`${name} searches`, PAUSE_MS, async (round) => {
+    const text = round % 50 === 0 ? `${round}`.padEnd(300_000, "x") : "short";
+    expect(await connection.call(["HSET", `doc:${name}:${round}`, "by", name, "text", text])).toBe(2);
+    expect(await connection.call(["FT.SEARCH", "docs", `@by:{${name}}`, "LIMIT", "0", "0"])).toEqual([round + 1]);
+    count = round + 1;
+  });
+  return () => count;
+}
+
 async function laneCommandsOf({ host, httpPort }: ProxyProcess): Promise<number> {
   const metrics = await (await fetch(`http://${host}:${httpPort}/metrics`)).text();
   return Number(/^sherd_proxy_lane_commands_total (\d+)/m.exec(metrics)?.[1]);
@@ -69,7 +83,13 @@ test("no client of an old or a new proxy sees an error, or has a write lost or d
     unordered: await startTestProxy(cluster, { http: true, args: ["--ordered-pipelines", "no"] }),
   };
   const loops = new Loops();
-  const progress = Object.entries(proxies).map(([name, proxy]) => runClients(loops, name, proxy));
+  const create = "FT.CREATE docs PREFIX 1 doc: SCHEMA by TAG text TEXT".split(" ");
+  const admin = await RespConnection.open({ host: proxies.old.host, port: proxies.old.port });
+  expect(await admin.call(create).finally(() => admin.close())).toBe("OK");
+  const progress = Object.entries(proxies).flatMap(([name, proxy]) => [
+    runClients(loops, name, proxy),
+    runSearches(loops, name, proxy),
+  ]);
 
   const awaitProgress = async (): Promise<void> => {
     const goals = progress.map((count) => count() + PIPELINES_PER_STAGE);

@@ -13,7 +13,9 @@ const TESTED_NODE_MAX = 26;
 if (Number.parseInt(process.versions.node, 10) <= TESTED_NODE_MAX) {
   require("node:v8").setFlagsFromString("--heap-growing-percent=300");
   // Loading the code would grow the young generation to its maximum. platform/young-generation.ts lets it grow later.
-  if (process.argv[2] === "node") require("node:v8").setFlagsFromString("--semi-space-growth-factor=1");
+  // A compile cache is valid only for one set of flags, and the other commands share it.
+  if (process.argv[2] === "node" && process.env.NODE_COMPILE_CACHE === undefined)
+    require("node:v8").setFlagsFromString("--semi-space-growth-factor=1");
 }
 
 void import(`../${require("./build.cjs").folder()}/cli/main.js`);

@@ -1,4 +1,3 @@
-import type { MemoryPool } from "../aggregation/index.ts";
 import {
   type GroupId,
   type LargeRequestLimits,
@@ -123,7 +122,8 @@ export interface NodeApi {
   >;
   /** A long merge of search results must take its turn here. */
   readonly longSearches: LongSearches;
-  readonly aggregationMemory: MemoryPool;
+  /** The memory that the aggregations and cursors of this node's clients have reserved. */
+  readonly aggregationMemory: { bytes: number; readonly bytesMax: number };
   /** The caller must also be admitted here before it executes a client's write. */
   readonly slowdown: Pick<WriteGate, "admits" | "refuses">;
   /** A client's write to a shard must be admitted by that shard's budget, and be counted there. */

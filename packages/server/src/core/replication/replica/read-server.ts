@@ -321,7 +321,7 @@ export class ReadServer {
    */
   #runWithin(pending: PendingRead, nowMs: number, workMax: number): boolean {
     const { stateMachine } = this.#replica;
-    const { request, args } = pending.read;
+    const { request } = pending.read;
     if (isKeyRead(request.spec.opcode)) {
       this.#runKeyRead(pending, nowMs);
       return true;

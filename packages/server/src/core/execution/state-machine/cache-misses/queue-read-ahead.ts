@@ -8,7 +8,7 @@ import { ID_BYTES_MAX, QueueRows } from "./queue-rows.ts";
 import { readOnlyContextOf } from "./read-only-context.ts";
 
 /** This many of a queue's next jobs are kept in memory. A round starts when a quarter of them have been popped. */
-export const QUEUE_WINDOW_JOBS = 512;
+const QUEUE_WINDOW_JOBS = 512;
 /** A queue with less than this part of a window left was probably written recently. */
 const BACKLOG_FRACTION_MIN = 1 / 16;
 /** A further queue is followed only when one of these has had no pop for IDLE_POPS pops of the others. */
