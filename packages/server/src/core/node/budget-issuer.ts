@@ -13,10 +13,10 @@ const LATENCY_MS_MAX = 300;
 /** The latency counts this many times, because it varies, and because one pipeline cannot use a whole budget. */
 const LATENCY_FACTOR = 1.5;
 /**
- * On a slow disk, the backlog is this many times as long. A batch of writes waits for several reads in a row, and if
+ * While writes wait for the engine, the backlog is this many times as long. A batch of writes waits for several reads in a row, and if
  * those took longer than the backlog, each budget would be smaller than the last.
  */
-const SLOW_DISK_FACTOR = 5;
+const COLD_FACTOR = 5;
 /** A budget is repeated after this many ticks of work, and sooner if the shard's rate has changed by this factor. */
 const RENEWAL_TICKS = BUDGET_TICKS / 4;
 const CHANGE_FACTOR = 1.25;
@@ -25,7 +25,7 @@ interface MeasuredReplica {
   readonly group: GroupId;
   readonly leads: boolean;
   readonly unappliedBytes: number;
-  readonly keyspace: { readonly hasSlowReads: boolean };
+  readonly hasRecentMisses: boolean;
   readonly requests: { readonly applyRate: ApplyRate };
 }
 
@@ -86,9 +86,9 @@ export class BudgetIssuer {
     return issued.ticks >= RENEWAL_TICKS || change >= CHANGE_FACTOR || change <= 1 / CHANGE_FACTOR;
   }
 
-  #budgetOf({ group, keyspace, requests: { applyRate } }: MeasuredReplica, roundTripMs: number): ShardBudget {
+  #budgetOf({ group, hasRecentMisses, requests: { applyRate } }: MeasuredReplica, roundTripMs: number): ShardBudget {
     const { limits } = this.#deps.admission;
-    const backlogMs = limits.backlogMs * (keyspace.hasSlowReads ? SLOW_DISK_FACTOR : 1);
+    const backlogMs = limits.backlogMs * (hasRecentMisses ? COLD_FACTOR : 1);
     const latencyMs = Math.min(applyRate.commitMs, LATENCY_MS_MAX) + Math.min(roundTripMs, LATENCY_MS_MAX);
     const writes = Math.ceil((applyRate.commandsPerMs * (backlogMs + LATENCY_FACTOR * latencyMs)) / applyRate.writers);
     return { group, writesMax: Math.min(Math.max(writes, limits.budgetWritesMin), WRITES_MAX) };

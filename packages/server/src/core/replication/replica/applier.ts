@@ -74,6 +74,10 @@ export class Applier {
     return this.#queue.bytes;
   }
 
+  get hasRecentMisses(): boolean {
+    return this.#queue.hasRecentMisses;
+  }
+
   /** True if recent entries had cache misses, so that the queued entries will probably need the engine too. */
   get needsEngine(): boolean {
     return this.#queue.length > 0 && this.#queue.hasRecentMisses;

@@ -142,6 +142,10 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.applier.bytes;
   }
 
+  get hasRecentMisses(): boolean {
+    return this.#state.applier.hasRecentMisses;
+  }
+
   /** The applied index that the store has durably flushed. */
   get durable(): Index {
     return this.#state.durable;

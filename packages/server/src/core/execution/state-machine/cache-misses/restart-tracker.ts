@@ -1,6 +1,6 @@
 import { coverageProbe } from "../../../base/index.ts";
 import type { Env } from "../../../env/index.ts";
-import type { BlockingReadPolicy } from "../../../storage/store/index.ts";
+import type { BlockingReadPolicy, RowToFetch } from "../../../storage/store/index.ts";
 import type { RowContext } from "../rows/row-context.ts";
 
 const KIB = 1024;
@@ -14,16 +14,18 @@ const BLOCKING_READS_FROM_WORK_BYTES: number = 256 * KIB;
 /** The work of a restart itself, which is mainly an iteration of the event loop. */
 const RESTART_WORK_BYTES = 16 * KIB;
 /**
- * A blocking read takes as long as this much work. A run that has found many missing rows for less than that each has
+ * A blocking read takes as long as this much work. A run that has found many missing pages for less than that each has
  * paid for itself, because one fetch gets them many times faster. That holds for the read-ahead of scans.
  */
 const BLOCKING_READ_WORK_BYTES = 64 * KIB;
-const BATCH_ROWS_MIN = 4;
+const BATCH_ROWS_MIN = 128;
 const SLICE_MS_MIN = 1;
 /** Converts the work of an aborted run into a time slice that is about twice as long as that run took. */
 const SLICE_WORK_BYTES_PER_MS = 512 * KIB;
 /** A blocking read counts as at least this long, so that a time slice also ends on a coarse or simulated clock. */
 const READ_MS_MIN = 0.01;
+
+const pageNameOf = ({ isPage, key }: RowToFetch): string | [] => (isPage === true ? key : []);
 
 /**
  * Keeps the cost of a command linear in the number of rows that it misses.
@@ -63,7 +65,8 @@ export class RestartTracker implements BlockingReadPolicy {
 
   /** Call when a run has ended with missing rows. */
   recordAbort({ usedWorkBytes, missingRows }: RowContext): void {
-    const rows = missingRows.length;
+    // A script that runs on after a miss repeats its misses, and guesses keys that it may not need.
+    const rows = missingRows.length < BATCH_ROWS_MIN ? 0 : new Set(missingRows.flatMap(pageNameOf)).size;
     this.#abortedWorkBytes += RESTART_WORK_BYTES + usedWorkBytes;
     this.#hasFoundBatch = rows >= BATCH_ROWS_MIN && usedWorkBytes <= rows * BLOCKING_READ_WORK_BYTES;
     if (!this.isCostly || this.#hasFoundBatch) return;
