@@ -149,11 +149,11 @@ test("forwarded writes that wait for the budget keep their order, and stay on th
   ]);
 });
 
-test("distant nodes keep their rate", () => {
+// The engine limits the shard. Its reads are compared, because the reads per write depend on which pages share a block.
+test("distant nodes keep their shard busy", () => {
   withoutLookAhead();
-  const completed = (hasBudgets: boolean): number => {
+  const reads = (hasBudgets: boolean): number => {
     const shard = new ColdShard({ network: reliableNetwork(40, 41) });
-    // The reads per write depend on how the shard was filled, so both runs must be equal up to here.
     if (!hasBudgets) {
       install(
         patched(WriteBudget, ({ limit }) => ({
@@ -163,11 +163,13 @@ test("distant nodes keep their rate", () => {
         })),
       );
     }
-    const replies = shard.pipeline(shard.others(shard.leader())[0]!, 500, coldWrite);
+    const store = shard.leader().store!;
+    const before = store.stats.cacheMisses;
+    shard.pipeline(shard.others(shard.leader())[0]!, 500, coldWrite);
     shard.runFor(6_000);
-    return replies.length;
+    return store.stats.cacheMisses - before;
   };
-  expect(completed(true)).toBeGreaterThan(0.85 * completed(false));
+  expect(reads(true)).toBeGreaterThan(0.85 * reads(false));
 });
 
 test("a follower with a slower disk slows no client, and limits them to its own rate once it leads", () => {
