@@ -19,7 +19,7 @@ const ELEMENTS = 400_000;
 const JSON_ELEMENTS = 50_000;
 const BATCH = 2_000;
 const CACHE_MIB = 16;
-/** On two slow cores, most commands take less than 2 s, and the longest about 5 s. */
+/** On two slow cores, most commands take less than 2 s, and the longest about 7 s. */
 const WAIT_MS_MAX = 10_000;
 /** DELREF seeks each entry seven times, also in memory. Those lookups are charged, so they belong to the format level. */
 const DELREF_WAIT_MS_MAX = 40_000;
