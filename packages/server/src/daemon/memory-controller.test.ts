@@ -234,7 +234,7 @@ test("under pressure, the key index leaves room for search indexes too", () => {
 
 test("if freed memory leaves RSS, the row cache gets the reserves, and yields when RSS shows another user", () => {
   const node = new Model(384, undefined, true);
-  let hiddenBytes = 110 * MIB;
+  let hiddenBytes = 88 * MIB;
   const peakOver = (ticks: number): number => {
     let peak = 0;
     for (let tick = 0; tick < ticks; tick += 1) {
