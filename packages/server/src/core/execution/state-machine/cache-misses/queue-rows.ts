@@ -10,7 +10,7 @@ import { beginAtPresent } from "./read-only-context.ts";
 
 /** A longer element is a job itself, and not the id of one. */
 export const ID_BYTES_MAX = 128;
-/** Of a value with more pages, a consumer probably reads only a part. */
+/** A consumer probably reads only part of a value that has more pages than this. */
 const PAGES_PER_KEY_MAX = 32;
 
 export interface NextElements {

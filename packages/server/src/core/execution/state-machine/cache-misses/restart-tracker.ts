@@ -45,7 +45,7 @@ export class RestartTracker implements BlockingReadPolicy {
   readonly #blockingReadsFromWorkBytes: number;
   #context: RowContext | undefined;
   #abortedWorkBytes = 0;
-  /** The last run has paid for itself, so the next one uses no blocking reads. */
+  /** The last run has paid for itself, so this tracker allows the next one no blocking reads. */
   #hasFoundBatch = false;
   /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
   #sliceMs: number;
