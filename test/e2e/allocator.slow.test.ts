@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { SHERD_CLI } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -33,3 +34,10 @@ test.runIf(canRestartItself).each([
     expect(await exited).toEqual([0, null]);
   },
 );
+
+test.each(["sherd.service", "sherd@.service"])("%s has the same settings, for older versions of Node", (name) => {
+  const { ALLOCATOR_SETTINGS } = createRequire(import.meta.url)("../../packages/server/bin/allocator.cjs");
+  const settings = Object.entries(ALLOCATOR_SETTINGS).map((setting) => setting.join("="));
+  const lines = readFileSync(new URL(`../../deploy/${name}`, import.meta.url), "utf8").split("\n");
+  expect(lines).toContain(`Environment=${settings.join(" ")}`);
+});

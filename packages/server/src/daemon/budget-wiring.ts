@@ -8,7 +8,7 @@ import type { RaftCore } from "../core/raft/index.ts";
 import type { Store, StoreOptions } from "../core/storage/store/index.ts";
 import { indexedEntriesMaxFor, type LogOptions } from "../core/storage/wal/index.ts";
 import type { LevelEngineOptions, ThreadEngine } from "../platform/leveldb/index.ts";
-import { availableMemory, returnsFreedMemory, ThreadHeap } from "../platform/memory.ts";
+import { availableMemory, returnedBytesMax, ThreadHeap } from "../platform/memory.ts";
 import { limitYoungGeneration } from "../platform/young-generation.ts";
 import { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig } from "./node-config.ts";
@@ -53,13 +53,16 @@ export function controlMemory(
   { clients }: NodeTls,
 ): MemoryController {
   limitYoungGeneration(budget.totalBytes * YOUNG_GENERATION_FRACTION);
-  const heap = new ThreadHeap();
+  const heap = new ThreadHeap(({ message }) => {
+    const advice = "so RSS may exceed the memory budget; use Node.js 26, or leave more memory free";
+    log("warn", `this version of Node.js cannot call malloc_trim, ${advice}`, { error: message });
+  });
   const warnings = new RateLimitedLog({ log });
   const controller = new MemoryController(budget, {
     heap,
     // An embedded node shares its process with a program that the budget does not limit.
     residentBytes: isMainThread ? () => heap.residentBytes : () => 0,
-    returnsFreedMemory: isMainThread && returnsFreedMemory(budget.rowCacheBytes),
+    returnedBytesMax: isMainThread ? returnedBytesMax() : 0,
     searchBytes: () => node.components.host.indexing.searchBytes + node.aggregationMemory.bytes,
     engineBytes: engine.memoryBytes,
     raftBytes: () => raft.counters.heldBytes,
@@ -70,6 +73,9 @@ export function controlMemory(
     },
     rows: () => store,
     hasIndexes: () => store.keyspaces.some(({ keyObserver }) => keyObserver !== undefined),
+    limitSearches: (bytes) => {
+      node.components.host.indexing.sharedSearchBytes = bytes;
+    },
     limitRowCache: (bytes) => store.limitCache(bytes),
     limitKeyIndex: (bytes, shrinkAboveBytes) => store.limitKeyIndex(bytes, shrinkAboveBytes),
   });

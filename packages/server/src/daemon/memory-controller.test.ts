@@ -20,6 +20,7 @@ class Model {
   hasIndexes = false;
 
   searchBytes = 0;
+  sharedSearchBytes = 0;
   readonly heap = {
     bytes: () => this.heapBytes,
     collections: 0,
@@ -40,7 +41,7 @@ class Model {
   constructor(totalMib: number, cacheMib?: number, returnsFreedMemory = false) {
     this.controller = new MemoryController(memoryBudget(totalMib * MIB, cacheMib && cacheMib * MIB), {
       heap: this.heap,
-      returnsFreedMemory,
+      returnedBytesMax: returnsFreedMemory ? 4096 * MIB : 0,
       searchBytes: () => this.searchBytes,
       engineBytes: () => this.engineBytes,
       raftBytes: () => 0,
@@ -53,6 +54,9 @@ class Model {
       residentBytes: () => this.residentBytes,
       limitKeyIndex: (_bytes, shrinkAboveBytes) => {
         this.shrinkAboveBytes = shrinkAboveBytes;
+      },
+      limitSearches: (bytes) => {
+        this.sharedSearchBytes = bytes;
       },
       limitRowCache: (bytes) => {
         this.garbageBytes += Math.max(0, this.cacheBytes - bytes);
@@ -232,6 +236,13 @@ test("under pressure, the key index leaves room for search indexes too", () => {
   expect(node.controller.keyIndexLimitBytes).toBe(8 * MIB);
 });
 
+test("a larger budget never gets a smaller row cache, also where glibc stops mapping its blocks", () => {
+  const caches = Array.from({ length: 80 }, (_, at) => new Model(3_000 + 64 * at, undefined, true).cacheBytes);
+  const mibs = caches.map((bytes) => Math.round(bytes / MIB));
+  expect(mibs).toEqual(mibs.toSorted((one, other) => one - other));
+  expect(caches.at(-1)).toBeGreaterThan(4096 * MIB);
+});
+
 test("if freed memory leaves RSS, the row cache gets the reserves, and yields when RSS shows another user", () => {
   const node = new Model(384, undefined, true);
   let hiddenBytes = 88 * MIB;
@@ -256,6 +267,7 @@ test("searches take their memory from the row cache at once", () => {
   node.searchBytes = 200 * MIB;
   node.run(1, 0);
   expect(node.cacheBytes).toBe(full - 200 * MIB);
+  expect(node.sharedSearchBytes).toBeCloseTo((full - 16 * MIB) / 3);
   node.searchBytes = 0;
   node.run(1_000, 0);
   expect(node.cacheBytes).toBe(full);

@@ -19,6 +19,8 @@ const TRIM_GROWTH_BYTES = 8 * MIB;
 const TRIM_TICKS_MIN = 20;
 /** The row cache takes the memory of searches back at this rate per tick, so that it does not refill between them. */
 const SEARCH_DECAY = 0.98;
+/** The shards' searches may take this part of the row cache. Their merges and their garbage need the rest. */
+const SEARCH_FRACTION = 1 / 3;
 /** The part of the budget that stays free for what RSS gains after the row cache has filled. */
 const MARGIN_FRACTION = 1 / 32;
 /** When RSS is within this part of the budget, less garbage is tolerated. */
@@ -50,8 +52,8 @@ export interface MemoryUsers {
   readonly heap: Heap;
   /** Returns the RSS of the process, or 0 if it says nothing about the node. */
   residentBytes(): number;
-  /** True if the memory of evicted rows leaves RSS, so that any other user can take it. */
-  readonly returnsFreedMemory: boolean;
+  /** While the row cache is at most this large, the memory of evicted rows leaves RSS, so that any other user can take it. */
+  readonly returnedBytesMax: number;
   /** Returns the memory that searches and aggregations have reserved. It is part of the heap. */
   searchBytes(): number;
   /** Returns the memory of the storage engine. */
@@ -67,6 +69,8 @@ export interface MemoryUsers {
   hasIndexes?(): boolean;
   limitKeyIndex(bytes: number, shrinkAboveBytes: number): void;
   limitRowCache(bytes: number): void;
+  /** Lets large searches run at once only while they have at most this much together. */
+  limitSearches(bytes: number): void;
 }
 
 /**
@@ -172,11 +176,14 @@ export class MemoryController implements BudgetUse {
     this.#raftPeakBytes = Math.max(this.#raftPeakBytes, this.#users.raftBytes());
     const outsideBytes = RUNTIME_BYTES + this.#raftPeakBytes + this.#measureTlsBytes() + this.engineBytes;
     const heldBytes = this.#users.residentBytes() - outsideBytes;
-    if (!this.#users.returnsFreedMemory) return totalBytes - outsideBytes - this.#keptBytes(heldBytes, heapBytes);
+    const limitIfKept = totalBytes - outsideBytes - this.#keptBytes(heldBytes, heapBytes);
+    const limitIfReturnedMax = this.#users.returnedBytesMax + this.#garbageBytes;
+    if (this.#users.returnedBytesMax === 0 || limitIfKept >= limitIfReturnedMax) return limitIfKept;
     const unexplainedBytes = Math.min(Math.max(0, heldBytes - heapBytes), totalBytes * UNEXPLAINED_FRACTION_MAX);
     this.#unexplainedBytes += UNEXPLAINED_WEIGHT * (unexplainedBytes - this.#unexplainedBytes);
     // The engine can grow by a flush at once.
-    return totalBytes - outsideBytes - this.#unexplainedBytes - flushBytes - totalBytes * MARGIN_FRACTION;
+    const reservedBytes = this.#unexplainedBytes + flushBytes + totalBytes * MARGIN_FRACTION;
+    return Math.min(limitIfReturnedMax, totalBytes - outsideBytes - reservedBytes);
   }
 
   /**
@@ -208,6 +215,7 @@ export class MemoryController implements BudgetUse {
     // The entries of cached rows can take the index a little beyond its limit, which is no reason to shrink it.
     const hasNothingLeft = usedByIndexBytes > freeBytes;
     this.#users.limitKeyIndex(indexLimit, hasNothingLeft ? indexLimit * 1.125 : Number.POSITIVE_INFINITY);
+    this.#users.limitSearches(SEARCH_FRACTION * Math.max(0, freeBytes - usedByIndexBytes - ROW_CACHE_BYTES_MIN));
     const limit = Math.min(
       rowCacheBytes,
       Math.max(ROW_CACHE_BYTES_MIN, freeBytes - usedByIndexBytes - this.#searchBytes),

@@ -32,13 +32,13 @@ const MAPPED_BYTES_MAX = 256 * 1024;
 const MAPPED_TOTAL_BYTES_MAX = 16_384 * MAPPED_BYTES_MAX;
 
 /**
- * Whether the process has started with the settings of `bin/allocator.cjs`, and they cover a row cache of this size.
- * Evicted rows then leave its RSS.
+ * Returns the size up to which the blocks of a row cache leave RSS when they are evicted. It is 0 unless the process has
+ * started with the settings of `bin/allocator.cjs`.
  */
-export function returnsFreedMemory(cacheBytes: number): boolean {
-  if (cacheBytes > MAPPED_TOTAL_BYTES_MAX) return false;
+export function returnedBytesMax(): number {
   const environment = existsSync(INITIAL_ENVIRONMENT) ? readFileSync(INITIAL_ENVIRONMENT, "latin1") : "";
-  return Number(/(?:^|\0)MALLOC_MMAP_THRESHOLD_=(\d+)/.exec(environment)?.[1]) <= MAPPED_BYTES_MAX;
+  const thresholdBytes = Number(/(?:^|\0)MALLOC_MMAP_THRESHOLD_=(\d+)/.exec(environment)?.[1]);
+  return thresholdBytes <= MAPPED_BYTES_MAX ? MAPPED_TOTAL_BYTES_MAX : 0;
 }
 
 /** The JavaScript memory of one thread. */
@@ -76,8 +76,11 @@ export class ThreadHeap implements Heap {
   #growthPercent = GROWTH_PERCENT_MAX;
   #trim: (() => void) | undefined;
   #gc: (() => void) | undefined;
+  readonly #onTrimFailed: (error: Error) => void;
 
-  constructor() {
+  /** `onTrimFailed` is called once if this system should be able to trim, but cannot. */
+  constructor(onTrimFailed: (error: Error) => void) {
+    this.#onTrimFailed = onTrimFailed;
     const count = (list: PerformanceObserverEntryList): void => {
       for (const { detail } of list.getEntries() as readonly { readonly detail?: unknown }[])
         if ((detail as { readonly kind: number }).kind === constants.NODE_PERFORMANCE_GC_MAJOR) this.collections += 1;
@@ -104,7 +107,7 @@ export class ThreadHeap implements Heap {
   }
 
   trim(): void {
-    this.#trim ??= loadMallocTrim() ?? (() => {});
+    this.#trim ??= loadMallocTrim(this.#onTrimFailed) ?? (() => {});
     this.#trim();
     this.#counted = Number.NEGATIVE_INFINITY;
   }

@@ -208,6 +208,15 @@ describe("a crowd of long searches", () => {
     expect(crowdOf(run, 8)).toEqual(times(8, () => expected));
     expect(run.countOf("index: search waits for memory")).toBeGreaterThan(0);
   });
+
+  test("runs one at a time while the row cache can spare no memory", () => {
+    const run = start({ longSearchesMax: 8, searchBytesMax: 1_000_000 });
+    const [expected] = crowdOf(run, 8);
+    expect(run.countOf("index: search waits for memory")).toBe(0);
+    run.indexesOn().node.indexing.sharedSearchBytes = 0;
+    expect(crowdOf(run, 8)).toEqual(times(8, () => expected));
+    expect(run.countOf("index: search waits for memory")).toBeGreaterThan(0);
+  });
 });
 
 describe("a build", () => {

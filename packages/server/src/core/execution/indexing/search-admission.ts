@@ -44,6 +44,12 @@ export class SearchAdmission implements SearchMemory, Turn {
   }
 
   reserve(bytes: number): void {
+    const { limits, sharedSearchBytes } = this.#node.indexing;
+    if (!this.#take(bytes, Math.min(limits.searchBytesMax, sharedSearchBytes))) throw new MemoryFull();
+  }
+
+  /** Returns false if all searches together now have more than `sharedBytes`, and this one must give way. */
+  #take(bytes: number, sharedBytes: number): boolean {
     const resources = this.#node.indexing;
     const { searchBytesMax } = resources.limits;
     this.bytes += bytes;
@@ -53,8 +59,8 @@ export class SearchAdmission implements SearchMemory, Turn {
       throw new SearchError(
         `ERR the search needs more than ${bytesMax} bytes of memory; lower LIMIT, RETURN fewer fields, or shorten the query`,
       );
-    const mayExceed = this.bytes <= SMALL_SHARE * searchBytesMax || resources.longSearches.isOldest(this);
-    if (resources.searchBytes > searchBytesMax && !mayExceed) throw new MemoryFull();
+    if (resources.searchBytes <= sharedBytes) return true;
+    return this.bytes <= SMALL_SHARE * searchBytesMax || resources.longSearches.isOldest(this);
   }
 
   release(bytes: number): void {
@@ -64,15 +70,11 @@ export class SearchAdmission implements SearchMemory, Turn {
 
   /** Reserves the memory that the search also holds while it waits, and so cannot wait for. */
   reserveArguments(bytes: number): void {
-    try {
-      this.reserve(bytes);
-    } catch (error) {
-      if (!(error instanceof MemoryFull)) throw error;
-      const { searchBytesMax } = this.#node.indexing.limits;
-      throw new SearchError(
-        `ERR the node's memory for searches is full (${searchBytesMax} bytes); send fewer long queries at once, or raise the setting memoryMib`,
-      );
-    }
+    const { searchBytesMax } = this.#node.indexing.limits;
+    if (this.#take(bytes, searchBytesMax)) return;
+    throw new SearchError(
+      `ERR the node's memory for searches is full (${searchBytesMax} bytes); send fewer long queries at once, or raise the setting memoryMib`,
+    );
   }
 
   /** Runs an attempt, which must release all that it holds when it ends. It may be abandoned, and begun again. */

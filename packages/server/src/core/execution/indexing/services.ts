@@ -41,6 +41,8 @@ export class IndexResources implements IndexingCounts {
   /** The memory of all marked keys. */
   markBytes = 0;
   searchBytes = 0;
+  /** What the row cache can spare for searches. Beyond that, large ones run one at a time. */
+  sharedSearchBytes: number = Number.POSITIVE_INFINITY;
   /** The part of `searchBytes` that `OldRows` holds. */
   oldRowBytes = 0;
   /** The replicas that have old rows. */
