@@ -15,8 +15,8 @@ test("a change of node:ffi is reported, if Node has that module", () => {
   const error = new TypeError("unknown signature");
   if (canTrim) {
     const dlopen = vi.spyOn(createRequire(import.meta.url)("node:ffi"), "dlopen").mockImplementation(() => {
- throw error;
-});
+      throw error;
+    });
     onTestFinished(() => dlopen.mockRestore());
   }
   const failures: Error[] = [];
