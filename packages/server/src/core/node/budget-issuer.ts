@@ -17,6 +17,11 @@ const LATENCY_FACTOR = 1.5;
  * those took longer than the backlog, each budget would be smaller than the last.
  */
 const COLD_FACTOR = 5;
+/**
+ * The backlog also grows up to that length to hold this many writes. Every entry costs a sync and messages on each
+ * replica, and with slow scripts a short backlog would leave only a few writes to share that cost.
+ */
+const BATCH_WRITES = 32;
 /** A budget is repeated after this many ticks of work, and sooner if the shard's rate has changed by this factor. */
 const RENEWAL_TICKS = BUDGET_TICKS / 4;
 const CHANGE_FACTOR = 1.25;
@@ -88,9 +93,11 @@ export class BudgetIssuer {
 
   #budgetOf({ group, hasRecentMisses, requests: { applyRate } }: MeasuredReplica, roundTripMs: number): ShardBudget {
     const { limits } = this.#deps.admission;
-    const backlogMs = limits.backlogMs * (hasRecentMisses ? COLD_FACTOR : 1);
     const latencyMs = Math.min(applyRate.commitMs, LATENCY_MS_MAX) + Math.min(roundTripMs, LATENCY_MS_MAX);
-    const writes = Math.ceil((applyRate.commandsPerMs * (backlogMs + LATENCY_FACTOR * latencyMs)) / applyRate.writers);
+    const writesIn = (backlogMs: number): number => applyRate.commandsPerMs * (backlogMs + LATENCY_FACTOR * latencyMs);
+    const [short, long] = [writesIn(limits.backlogMs), writesIn(limits.backlogMs * COLD_FACTOR)];
+    const total = hasRecentMisses ? long : Math.max(short, Math.min(long, BATCH_WRITES));
+    const writes = Math.ceil(total / applyRate.writers);
     return { group, writesMax: Math.min(Math.max(writes, limits.budgetWritesMin), WRITES_MAX) };
   }
 }
