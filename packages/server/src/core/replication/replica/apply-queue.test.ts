@@ -5,7 +5,7 @@ import { type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace, RowKey, ScannedKey, ScannedKeys, Store } from "../../storage/store/index.ts";
 import { flush, makeKeyspace } from "../../storage/store/testing/steps.ts";
 import { row, World as StoreWorld, slotOf } from "../../storage/store/testing/world.ts";
-import { ApplyQueue } from "./apply-queue.ts";
+import { ApplyQueue, PREFETCHED_ROWS_MAX } from "./apply-queue.ts";
 
 const key = (name: string): RowKey => ({ slot: slot(0), key: name });
 const entry = (at: number): Entry => ({
@@ -118,6 +118,25 @@ test("appended entries are prefetched only while rows are being missed, and thei
   world.looked = 0;
   for (let at = 3; at < 3 + 2 * PREFETCH_ENTRIES; at += 1) world.queue.prefetch(entry(at));
   expect(world.looked).toBe(PREFETCH_ENTRIES);
+});
+
+test("a replica that falls behind prefetches only a limited number of rows, and more once it has applied them", () => {
+  const world = new World();
+  const append = (at: number): void => {
+    world.wanted = Array.from({ length: 5_000 }, (_, number) => key(`${at}:${number}`));
+    world.queue.prefetch(entry(at));
+    world.queue.push([entry(at)]);
+    world.answers.splice(0).forEach((answer) => answer());
+  };
+  world.queue.wait([]);
+  for (let at = 1; at <= 2 * PREFETCH_ENTRIES; at += 1) append(at);
+  expect(world.pinned.size).toBe(PREFETCHED_ROWS_MAX);
+  expect(world.queue.hasRecentMisses).toBe(true);
+
+  world.queue.applied(index(1));
+  expect(world.pinned.size).toBe(PREFETCHED_ROWS_MAX - 5_000);
+  append(2 * PREFETCH_ENTRIES + 1);
+  expect(world.pinned.size).toBe(PREFETCHED_ROWS_MAX);
 });
 
 test("the prefetch of an entry that needs none of its many rows keeps no pins, and does not stop expiry's fetches", () => {

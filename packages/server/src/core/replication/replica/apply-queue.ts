@@ -10,6 +10,11 @@ import { listKeys } from "./all-keys.ts";
  */
 const LOOK_AHEAD_BYTES_MAX: number = 4 * 1024 * 1024;
 const PINNED_LOOK_AHEADS_MAX = 16;
+/**
+ * At most this many rows are prefetched for entries that have not been applied. A row that waits for the engine takes
+ * about 500 bytes, and nothing limits how far a follower falls behind.
+ */
+export const PREFETCHED_ROWS_MAX = 16_384;
 
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
 interface PinnedRows {
@@ -18,6 +23,10 @@ interface PinnedRows {
   waiting: number;
   /** The rows are no longer needed. */
   isReleased: boolean;
+}
+
+interface PrefetchedRows extends PinnedRows {
+  count: number;
 }
 
 interface LookAheadRows {
@@ -46,7 +55,8 @@ export class ApplyQueue {
   readonly #stateMachine: StateMachine;
   readonly #onRowsReady: () => void;
   /** The rows that were fetched when their entries were appended, by index. */
-  readonly #prefetched: Map<Index, PinnedRows> = new Map();
+  readonly #prefetched: Map<Index, PrefetchedRows> = new Map();
+  #prefetchedCount = 0;
   /** The rows of the current command. */
   #commandRows: PinnedRows = noPinnedRows();
   /** The rows of recent look-aheads, oldest first. */
@@ -81,13 +91,17 @@ export class ApplyQueue {
    */
   prefetch(entry: Entry): void {
     if (this.#entriesToPrefetch === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;
+    const room = PREFETCHED_ROWS_MAX - this.#prefetchedCount;
+    if (room === 0) return;
     this.#entriesToPrefetch -= 1;
     try {
-      const rows = this.#stateMachine.rowsToPrefetch(entry);
+      const rows = this.#stateMachine.rowsToPrefetch(entry).slice(0, room);
       if (rows.length === 0) return;
       this.#entriesToPrefetch = PREFETCH_ENTRIES;
-      const pinned = this.#prefetched.get(entry.index) ?? noPinnedRows();
+      const pinned = this.#prefetched.get(entry.index) ?? { ...noPinnedRows(), count: 0 };
       this.#prefetched.set(entry.index, pinned);
+      pinned.count += rows.length;
+      this.#prefetchedCount += rows.length;
       this.#fetch(pinned, rows, "ahead");
     } catch (error) {
       // An entry that cannot be decoded may never be committed. If it is, applying it stops the replica.
@@ -193,6 +207,7 @@ export class ApplyQueue {
     if (ahead !== undefined) {
       release(ahead);
       this.#prefetched.delete(index);
+      this.#prefetchedCount -= ahead.count;
     }
     this.bytes -= this.#entries[this.#nextAt]?.data.length ?? 0;
     this.#entries[this.#nextAt] = undefined;
@@ -214,6 +229,7 @@ export class ApplyQueue {
     const left = this.#entries.filter((entry) => entry !== undefined);
     for (const pinned of this.#prefetched.values()) release(pinned);
     this.#prefetched.clear();
+    this.#prefetchedCount = 0;
     this.#releaseLookAheads(Number.POSITIVE_INFINITY);
     release(this.#commandRows);
     this.#commandRows = noPinnedRows();
