@@ -3,6 +3,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { REQUEST_MS_MAX } from "sherd/core/base";
 import { ADMISSION_LIMITS, WriteBudget } from "sherd/core/execution/admission";
 import { ShardStateMachine } from "sherd/core/execution/state-machine";
+import { ApplyRate } from "sherd/core/replication/replica";
 import { expect, onTestFinished, test } from "vitest";
 import { shown } from "../../packages/server/src/core/execution/commands/testing/rows.ts";
 import { patched } from "../../packages/sim/src/bugs/cross-shard-bugs.ts";
@@ -198,4 +199,33 @@ test("the writes that wait for the budget of a stuck leader fail instead of wait
   for (const { process } of shard.cluster.hosts) process!.delaysEngine = (request) => request === "read";
   shard.runFor(REQUEST_MS_MAX + 4_000);
   expect(replies.length).toBe(500);
+});
+
+test("a move that deletes cold keys does not shrink the budget of a pipeline of cheap writes", () => {
+  const longestWaitMs = (): number => {
+    const store = { cacheBytesMax: 0, keyIndexBytesMax: 0, blockWords: 4 * KIB };
+    const shard = new ColdShard({ sizes: { store, admission: ADMISSION_LIMITS }, engineMs: [20, 20] });
+    for (const part of upTo(20)) ask(shard, 0, ["mset", ...upTo(2_000).flatMap((at) => [`{a}${part}:${at}`, "v"])]);
+    shard.flush();
+    // The slot of "{a}" moves to the new shard, and that of "{b}" stays.
+    expect(ask(shard, 0, "cluster reshard 2")).not.toContain("error");
+    const replies = shard.pipeline(shard.leader(), 200, () => ["incr", "{b}counter"], 200);
+    const hasMoved = (): boolean => {
+      const { shards, reshard } = shard.leader().node!.map;
+      return shards.length === 2 && reshard === undefined;
+    };
+    shard.waitUntil("the end of the move", hasMoved, { msMax: 120_000 });
+    shard.runFor(1_000);
+    expect(shard.errors).toEqual([]);
+    return longestOf(replies);
+  };
+  expect(longestWaitMs()).toBeLessThan(800);
+  install(
+    patched(ApplyRate, ({ onApplied }) => ({
+      onApplied(commands, isDone, nowMs) {
+        onApplied.call(this, commands, isDone, nowMs, false);
+      },
+    })),
+  );
+  expect(longestWaitMs()).toBeGreaterThan(1_400);
 });

@@ -130,6 +130,10 @@ export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan &
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 
+/** Whether the opcode carries a chunk of a move of slots, or of its cleanup. */
+export const isImport = (opcode: number): boolean =>
+  opcode === Opcode.importRows || opcode === Opcode.importRowsDenyOom;
+
 /**
  * Whether the opcode is one that the coordinator sends to the shards. These messages are idempotent, and must never
  * wait behind clients' requests, which may in turn wait for them.

@@ -27,7 +27,7 @@ import { loadState } from "./load-state.ts";
 import type { SlotSource } from "./moves/source.ts";
 import { type ChangeObserver, NO_WRITER, type WriterId } from "./notifications/change-observer.ts";
 import type { ReadyKeyTracker } from "./notifications/ready-keys.ts";
-import { Opcode } from "./opcodes.ts";
+import { isImport, Opcode } from "./opcodes.ts";
 import type { ClusterSnapshotStep } from "./reads/cluster-snapshot-format.ts";
 import { DocumentSource } from "./reads/document-source.ts";
 import { ShardReader } from "./reads/shard-reader.ts";
@@ -61,6 +61,7 @@ export class ShardStateMachine implements StateMachine {
   readonly reads: StateReader;
   readonly documents: DocumentSource;
   commandCount = 0;
+  commandCountAtImport = -1;
   readonly #state: CommandState;
   readonly #commandOf: CommandOf;
   readonly #features: Features;
@@ -294,6 +295,7 @@ export class ShardStateMachine implements StateMachine {
       // write itself, which is assembled from the staged parts.
       if (decoder.command.opcode === Opcode.runStaged) staging.substituteStagedCommand(decoder.command);
       if (context.notifier.observer !== undefined) context.notifier.writer = this.#nextWriter(replies);
+      if (isImport(decoder.command.opcode)) this.commandCountAtImport = this.commandCount;
 
       const reply = this.#runAndTrackRestarts(decoder.command, entry);
       if (reply === ABORTED) {

@@ -160,6 +160,8 @@ export interface StateMachine {
   readonly reads: StateReader;
   /** The number of commands that this object has applied. Only shards have this. */
   readonly commandCount?: number;
+  /** The value of `commandCount` when the latest chunk of a move began to run. */
+  readonly commandCountAtImport?: number;
   /** The cross-shard batch that holds locks in this shard. */
   readonly lockingBatch?: LockingBatch | undefined;
   /** The latest cross-shard batch that this shard has prepared or finished. */

@@ -141,7 +141,8 @@ export class Applier {
     const isOutOfTime = this.#applyEntries();
     const endedMs = env.monotonicMs();
     const commands = (this.#stateMachine.commandCount ?? 0) - commandsBefore;
-    this.#replica.requests.applyRate.onApplied(commands, this.#queue.length === 0, endedMs);
+    const hasImported = (this.#stateMachine.commandCountAtImport ?? -1) >= commandsBefore;
+    this.#replica.requests.applyRate.onApplied(commands, this.#queue.length === 0, endedMs, hasImported);
     // After a crash, replaying these entries would take as long again. The store flushes to keep that time short.
     store.addApplyTime(endedMs - startedMs);
     return isOutOfTime;

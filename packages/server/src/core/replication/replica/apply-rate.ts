@@ -13,6 +13,9 @@ const WRITER_SHARE_MIN = 1 / 4;
  * Measures how many commands a replica applies per ms while it has committed entries. That time includes waiting for
  * rows, for a flush and for the node's other work. A leader also measures how long its commits take, and how many nodes
  * send it writes.
+ *
+ * The chunks of a move are left out. Each is one command with thousands of rows, and the move sends only one at a time.
+ * If they counted, clients would get the smallest budget for as long as the move lasts.
  */
 export class ApplyRate {
   /** The average time from proposing an entry until it is committed. */
@@ -24,6 +27,7 @@ export class ApplyRate {
   #tickBusyMs = 0;
   /** Defined while committed entries wait to be applied. */
   #busySinceMs: number | undefined;
+  #isImporting = false;
   /** The entry whose commit is being timed. */
   #timedIndex: Index | undefined;
   #proposedMs = 0;
@@ -64,10 +68,16 @@ export class ApplyRate {
     this.commitMs += COMMIT_SAMPLE_WEIGHT * (nowMs - this.#proposedMs - this.commitMs);
   }
 
-  /** Call this after each time slice. `isDone` says that no committed entry is left. */
-  onApplied(commands: number, isDone: boolean, nowMs: number): void {
-    this.#tickCommands += commands;
-    this.#tickBusyMs += nowMs - (this.#busySinceMs ?? nowMs);
+  /**
+   * Call this after each time slice. `isDone` says that no committed entry is left, and `hasImported` that the slice
+   * has run a chunk of a move, or has waited for its rows.
+   */
+  onApplied(commands: number, isDone: boolean, nowMs: number, hasImported: boolean): void {
+    this.#isImporting = hasImported && !isDone;
+    if (!hasImported) {
+      this.#tickCommands += commands;
+      this.#tickBusyMs += nowMs - (this.#busySinceMs ?? nowMs);
+    }
     this.#busySinceMs = isDone ? undefined : nowMs;
   }
 
@@ -75,7 +85,7 @@ export class ApplyRate {
   tick(nowMs: number, hasEntries: boolean): boolean {
     // A snapshot or a configuration change can end the entries outside of a time slice.
     if (!hasEntries) this.#busySinceMs = undefined;
-    if (hasEntries) this.onApplied(0, false, nowMs);
+    if (hasEntries) this.onApplied(0, false, nowMs, this.#isImporting);
     else if (this.#tickCommands === 0) return false;
     const hasApplied = this.#tickCommands > 0;
     const share = Math.min(1, TICK_BUSY_MS_MAX / this.#tickBusyMs);
