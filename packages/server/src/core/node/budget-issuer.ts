@@ -65,8 +65,14 @@ export class BudgetIssuer {
     const due: MeasuredReplica[] = [];
     // Followers measure too, so that a new leader knows its rate. A leader that makes no progress renews no budget, so
     // that the waiting writes reach it and time out.
-    for (const replica of replicas.values())
-      if (replica.requests.applyRate.tick(nowMs, replica.unappliedBytes > 0) && this.#isDue(replica)) due.push(replica);
+    for (const replica of replicas.values()) {
+      const hasEntries = replica.unappliedBytes > 0;
+      const hasApplied = replica.requests.applyRate.tick(nowMs, hasEntries);
+      // The budget ages during a long command too, so it is renewed as soon as the next write has been applied.
+      const issued = hasEntries || hasApplied ? this.#issued.get(replica) : undefined;
+      if (issued !== undefined) issued.ticks += 1;
+      if (hasApplied && this.#isDue(replica)) due.push(replica);
+    }
     if (due.length === 0) return;
     for (const replica of due) {
       const { group, writesMax } = this.#budgetOf(replica, 0);
@@ -86,7 +92,6 @@ export class BudgetIssuer {
     if (!replica.leads || !this.#deps.map.current.shards.some(({ group }) => group === replica.group)) return false;
     const issued = this.#issued.get(replica);
     if (issued === undefined) return true;
-    issued.ticks += 1;
     const change = this.#budgetOf(replica, 0).writesMax / issued.writesMax;
     return issued.ticks >= RENEWAL_TICKS || change >= CHANGE_FACTOR || change <= 1 / CHANGE_FACTOR;
   }

@@ -11,8 +11,8 @@ import { listKeys } from "./all-keys.ts";
 const LOOK_AHEAD_BYTES_MAX: number = 4 * 1024 * 1024;
 const PINNED_LOOK_AHEADS_MAX = 16;
 /**
- * At most this many rows are prefetched for entries that have not been applied. A row that waits for the engine takes
- * about 500 bytes, and nothing limits how far a follower falls behind.
+ * At most this many rows are prefetched for entries that have not been applied. A follower can fall behind by millions
+ * of keys, whose prefetches would fill its memory and delay the rows that it needs first.
  */
 export const PREFETCHED_ROWS_MAX = 16_384;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { InvariantViolation, index, isMarkedFatal, latin1Bytes, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
-import { FETCH_KEYS_PER_READ_MAX } from "./fetches.ts";
+import { FETCH_KEYS_PER_READ_MAX, PREFETCH_REQUESTS_MAX } from "./fetches.ts";
 import type { FetchPriority, Keyspace, Pins, RowToFetch, StoreOptions } from "./index.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
 import { flush, makeKeyspace, peek, put } from "./testing/steps.ts";
@@ -224,6 +224,20 @@ describe("a background fetch", () => {
       "ahead 300, now 300, background 0, background 200",
     );
   });
+});
+
+test("prefetches leave out the rows for which their queue has no room, but an urgent fetch gets them", () => {
+  const values = many(PREFETCH_REQUESTS_MAX + 2, "1");
+  const cold = new Cold(values);
+  const rows = Object.keys(values).map((key) => need(key));
+  const [leftOut, urgent] = rows.slice(-2) as [RowToFetch, RowToFetch];
+  let ended = 0;
+  const done = (): void => void (ended += 1);
+  cold.keyspace.fetch(rows.slice(0, -2), done, "ahead");
+  cold.keyspace.fetch([leftOut, urgent], done, "ahead");
+  cold.keyspace.fetch([urgent], done, "now");
+  cold.world.runUntilIdle();
+  expect([ended, peek(cold.keyspace, leftOut.key), peek(cold.keyspace, urgent.key)]).toEqual([3, undefined, "1"]);
 });
 
 describe("when the rows in memory are far beyond the cache's limit", () => {

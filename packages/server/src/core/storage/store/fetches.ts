@@ -20,6 +20,8 @@ export const FETCH_KEYS_PER_READ_MAX = 128;
 const FETCH_READS_IN_FLIGHT_MAX = 2;
 /** While the engine overlaps reads, this many times as many are in flight, with the same bytes in total. */
 const OVERLAP_FACTOR = 3;
+/** At most this many rows of all keyspaces' prefetches wait for the engine. Each takes about 500 bytes. */
+export const PREFETCH_REQUESTS_MAX = 32_768;
 
 /** The parts of a keyspace that a fetch needs. */
 interface FetchSource {
@@ -149,6 +151,7 @@ interface EngineRead {
  * Memory use is bounded, whatever is requested:
  * - A large value is discarded on arrival if only its metadata is needed.
  * - A caller that needs many values either gives a budget, or fetches their metadata first to learn their total size.
+ * - A prefetch leaves out the rows for which its queue has no room.
  * - An engine read stops after the value with which it reaches `readBytes`.
  * - Pinned rows can push the cache beyond its limit. When it is `bytesOverMax` beyond, and eviction can free nothing
  *   more, fetches run one at a time: only the oldest one with priority `now` proceeds. Prefetches end without their
@@ -217,6 +220,7 @@ export class Fetches {
     fetch.budget = budget;
     fetch.isBackground = priority === "background";
     for (const row of rows) {
+      if (priority === "ahead" && this.#queues.ahead.length >= PREFETCH_REQUESTS_MAX) break;
       const database = keyspace.databases.forRead(row.slot);
       // A database that was never written has no keys.
       if (database === undefined) continue;
