@@ -7,7 +7,6 @@ import { ApplyRate } from "sherd/core/replication/replica";
 import { expect, onTestFinished, test } from "vitest";
 import { shown } from "../../packages/server/src/core/execution/commands/testing/rows.ts";
 import { patched } from "../../packages/sim/src/bugs/cross-shard-bugs.ts";
-import type { ClusterOptions } from "../../packages/sim/src/cluster.ts";
 import { reliableNetwork } from "../../packages/sim/src/network/index.ts";
 import type { Sabotage, SimHost } from "../../packages/sim/src/node/index.ts";
 import { NO_CHECKS } from "../../packages/sim/src/node/watcher.ts";
@@ -41,7 +40,7 @@ const withoutBudgets = (): void => install(patched(WriteBudget, () => ({ limit()
 class ColdShard extends Scenario {
   readonly errors: string[] = [];
 
-  constructor(options: Partial<ClusterOptions> = {}, shards = 1) {
+  constructor(options: ConstructorParameters<typeof Scenario>[1] = {}, shards = 1) {
     slowDisk();
     const limits = { store: { cacheBytesMax: 0, blockWords: 4 * KIB }, admission: ADMISSION_LIMITS };
     super(1n, {
