@@ -12,10 +12,17 @@ import { createIndex } from "./write-indexes.ts";
 const words = (line: string): Buffer[] => line.split(" ").map((word) => Buffer.from(word === '""' ? "" : word));
 const argsOf = (line: string): IndexArgs => words(line) as [Buffer];
 
+/** Returns the definition, or the reason why it is not supported. */
+function definitionOf(reply: RespValue): IndexArgs | string {
+  const result = definitionFromInfo(Buffer.from("i"), reply);
+  if (result.kind === "refused") throw result.error;
+  return result.kind === "found" ? result.value : result.reason;
+}
+
 function rebuilt(definition: string, attributes: readonly string[], ...more: RespValue[]): string {
   const items = ["prefixes", words("a: b:"), ...words(definition)];
   const reply = ["index_definition", items, "attributes", attributes.map(words), "num_docs", 3, ...more];
-  const found = definitionFromInfo(Buffer.from("i"), reply);
+  const found = definitionOf(reply);
   return typeof found === "string" ? found : found.map(textOf).join(" ");
 }
 
@@ -95,7 +102,7 @@ test("simple strings keep their bytes, unless those are not UTF-8", () => {
   const withPrefix = (prefix: RespValue): IndexArgs | string => {
     const attribute = "identifier 名 attribute größe type TAG SEPARATOR , CASESENSITIVE 0 size 0".split(" ");
     const reply = ["index_definition", ["key_type", "HASH", "prefixes", [prefix]], "attributes", [attribute]];
-    return definitionFromInfo(Buffer.from("i"), reply);
+    return definitionOf(reply);
   };
   const wanted = argsOf("i ON HASH PREFIX 1 café: SCHEMA 名 AS größe TAG SEPARATOR ,");
   expect(Array.from(withPrefix("café:"), textOf)).toEqual(wanted.map(textOf));
@@ -119,7 +126,7 @@ test("Dragonfly's block size of a numeric field is only tuning", () =>
 test("Kvrocks has other names", () => {
   const field = [...words("identifier t type tag properties"), [...words("separator ; case_sensitive"), 1]];
   const reply = ["index_definition", ["key_type", "hash", "prefixes", []], "fields", [field]];
-  expect(definitionFromInfo(Buffer.from("i"), reply)).toEqual(
+  expect(definitionOf(reply)).toEqual(
     argsOf('i ON HASH PREFIX 1 "" SCHEMA t TAG SEPARATOR ; CASESENSITIVE').map((arg, at) =>
       at === 0 ? arg : new Uint8Array(arg),
     ),
@@ -143,7 +150,7 @@ test.each([
 
 test("a reply without prefixes does not become an index of all keys", () => {
   for (const reply of ["OK", [], ["index_definition", words("key_type HASH prefix a:"), "attributes", [words(TAG)]]])
-    expect(definitionFromInfo(Buffer.from("i"), reply)).toContain("unknown form");
+    expect(() => definitionOf(reply)).toThrow("unknown form");
 });
 
 test("definitions are compared by their meaning", () => {

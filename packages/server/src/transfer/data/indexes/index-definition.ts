@@ -1,11 +1,12 @@
 /* The definitions of search indexes, and how they are rebuilt from the reply of FT.INFO. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { RespValue } from "@sherd/client";
+import { RespError, type RespValue } from "@sherd/client";
 import { latin1Bytes } from "../../../core/base/index.ts";
 import { DEFAULT_STOP_WORDS, type IndexDefinition, parseDefinition, SearchError } from "../../../core/search/index.ts";
 import { describeBytes, escapeUnprintable } from "../../../remote/types.ts";
 import { type Fields, fieldsOf, listOf, textOf } from "../store/replies.ts";
+import { type Found, type Refused, refused, type Unsupported, unsupported } from "./index-result.ts";
 
 /** The arguments of FT.CREATE, starting with the index's name. */
 export type IndexArgs = readonly [name: Uint8Array, ...rest: Uint8Array[]];
@@ -64,7 +65,7 @@ export function addedFields(old: IndexArgs, args: IndexArgs): Uint8Array[] | und
   return isExtended ? after.args.slice(length) : undefined;
 }
 
-export const UNKNOWN_FORM = "the reply of FT.INFO has an unknown form";
+const UNKNOWN_FORM = "the reply of FT.INFO has an unknown form";
 
 /** The search modules send names, prefixes and paths as simple strings, which the client has decoded as UTF-8. */
 export const withBulkStrings = (reply: RespValue): RespValue =>
@@ -223,17 +224,17 @@ const isBareVector = (attribute: RespValue): boolean =>
  * Returns the canonical definition, or the reason why sherd cannot create the index. An unknown option is such a reason,
  * because the index could match other documents without it.
  */
-export function definitionFromInfo(name: Uint8Array, reply: RespValue): IndexArgs | string {
+export function definitionFromInfo(name: Uint8Array, reply: RespValue): Found<IndexArgs> | Unsupported | Refused {
   const given = fieldsOf(reply);
   if (["index_definition", "attributes", "fields"].some((part) => hasLostBytes(given.get(part))))
-    return "FT.INFO shows a prefix or a field that is not UTF-8";
+    return unsupported("FT.INFO shows a prefix or a field that is not UTF-8");
   const info = fieldsOf(withBulkStrings(reply));
-  const [definition, attributes] = [
-    fieldsOf(info.get("index_definition")),
-    info.get("attributes") ?? info.get("fields"),
-  ];
-  if (!Array.isArray(definition.get("prefixes")) || !Array.isArray(attributes)) return UNKNOWN_FORM;
-  if (listOf(attributes).some(isBareVector)) return "FT.INFO does not show the attributes of a vector field";
+  const definition = fieldsOf(info.get("index_definition"));
+  const attributes = info.get("attributes") ?? info.get("fields");
+  if (!Array.isArray(definition.get("prefixes")) || !Array.isArray(attributes))
+    return refused(new RespError(UNKNOWN_FORM));
+  if (listOf(attributes).some(isBareVector))
+    return unsupported("FT.INFO does not show the attributes of a vector field");
   const unknown: string[] = [];
   const options = optionWords(info, definition, unknown);
   const [, keyType = ""] = options;
@@ -243,9 +244,8 @@ export function definitionFromInfo(name: Uint8Array, reply: RespValue): IndexArg
     ...listOf(attributes).flatMap((attribute) => withoutDefaults(fieldWords(attribute, unknown), keyType)),
   ];
   const parsed = parse([name, ...words.map((word) => latin1Bytes(word))]);
-  if (typeof parsed === "string") return parsed;
+  if (typeof parsed === "string") return unsupported(parsed);
   const [option] = unknown;
-  return option === undefined
-    ? [name, ...parsed.args.slice(1)]
-    : `the option ${describeBytes(latin1Bytes(option))} is not supported`;
+  if (option !== undefined) return unsupported(`the option ${describeBytes(latin1Bytes(option))} is not supported`);
+  return { kind: "found", value: [name, ...parsed.args.slice(1)] };
 }

@@ -3,8 +3,8 @@ import { databasesToRead } from "../store/databases.ts";
 import { bulksOf, type Command, confirmingRefusal, fieldsOf, isUnknownCommand, textOf } from "../store/replies.ts";
 import { keyOfEachServer } from "../store/slot-keys.ts";
 import type { Store } from "../store/store.ts";
-import { definitionFromInfo, type IndexEntry, UNKNOWN_FORM, withBulkStrings } from "./index-definition.ts";
-import { type Lookup, type Refused, refused } from "./index-result.ts";
+import { definitionFromInfo, type IndexEntry, withBulkStrings } from "./index-definition.ts";
+import { type Lookup, type Refused, refused, type Unsupported, unsupported } from "./index-result.ts";
 
 /** Sends a command to one server. */
 export type Ask = (command: Command) => Promise<RespValue>;
@@ -60,23 +60,16 @@ export function indexNameIn(reply: RespValue): string | undefined {
   return textOf(withBulkStrings(name));
 }
 
-/** The index exists, but sherd could not create it. */
-interface Unsupported {
-  readonly kind: "unsupported";
-  readonly reason: string;
-}
-
 /** For an alias, the result has the name of the index. */
 export async function readIndex(ask: Ask, name: Uint8Array): Promise<Lookup<IndexEntry> | Unsupported> {
   const reply = await ask(["FT.INFO", name]);
   if (reply instanceof RespError) return isUnknownIndex(reply) ? { kind: "missing" } : refused(reply);
-  const args = definitionFromInfo(Buffer.from(indexNameIn(reply) ?? textOf(name), "latin1"), reply);
-  if (args === UNKNOWN_FORM) return refused(new RespError(args));
-  if (typeof args === "string") return { kind: "unsupported", reason: args };
-  return { kind: "found", value: { args, aliases: bulksOf(fieldsOf(reply).get("aliases") ?? []) } };
+  const definition = definitionFromInfo(Buffer.from(indexNameIn(reply) ?? textOf(name), "latin1"), reply);
+  if (definition.kind !== "found") return definition;
+  return { kind: "found", value: { args: definition.value, aliases: bulksOf(fieldsOf(reply).get("aliases") ?? []) } };
 }
 
-const IN_OTHER_DATABASE: Unsupported = { kind: "unsupported", reason: ONLY_DATABASE_0 };
+const IN_OTHER_DATABASE = unsupported(ONLY_DATABASE_0);
 
 function leftOutIndex(name: Uint8Array, index: { readonly kind: "missing" } | Refused | Unsupported): LeftOutIndex {
   if (index.kind === "refused") return { name, reason: index.error.message, isUnread: true };
@@ -91,7 +84,9 @@ export async function readIndexes(store: Store, servers: readonly Ask[] = server
   const { isValkey, kind } = store.topology;
   // Only valkey-search has indexes in other databases. Redis would list those of database 0 there.
   if (store.database !== 0 && !isValkey) return NO_INDEXES;
-  const [definitions, leftOut, seen]: [IndexEntry[], LeftOutIndex[], Set<string>] = [[], [], new Set()];
+  const definitions: IndexEntry[] = [];
+  const leftOut: LeftOutIndex[] = [];
+  const seen = new Set<string>();
   for (const ask of servers) {
     const names = await listIndexes(ask);
     if (names instanceof RespError)
