@@ -179,7 +179,7 @@ function headlines(results: Results, proxyShare: number | undefined): string {
     failover === undefined
       ? ""
       : `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(gapsOf(failover)))} (the median of ${failover.kills.length} kills).`,
-    `These figures are those of ${distinct(parts.map(({ versions }) => `sherd ${versions["sherd"]}`))}. In each run, all nodes shared one machine's ${distinct(parts.map(({ machine }) => machine.processors))} cores with the load generator.`,
+    `The direct rates and the failover are those of ${distinct(parts.map(({ versions }) => `sherd ${versions["sherd"]}`))}. In each run, all nodes shared one machine's ${distinct(parts.map(({ machine }) => machine.processors))} cores with the load generator.`,
   );
 }
 
