@@ -19,13 +19,6 @@ test("the same seed produces the same trace, and another seed a different one", 
   expect(other.hash).not.toBe(first.hash);
 });
 
-test("a run with large replies does not depend on the runs before it", { timeout: 240_000 }, () => {
-  const run = { seed: 700_000_082n, steps: 1_500, profile: "disk" };
-  const first = runSeed(run);
-  expect(first.coverage.of("probe: connection: large reply streamed")).toBeGreaterThan(0);
-  expect(runSeed(run).hash).toBe(first.hash);
-});
-
 test.each([1, 5])("%d nodes keep what they acknowledged", { timeout: 240_000 }, (nodes) => {
   expect(runSeed({ ...small, nodes, seed: 1n })).toMatchObject(PASSED);
 });

@@ -1,4 +1,4 @@
-/** Bugs in the rules that save round trips. They need steady loads, so `fewer-waits.slow.test.ts` finds them. */
+/** Bugs in the rules that save round trips. They need steady loads, so the suite `simulated-leader-placement` finds them. */
 
 import { BatchAttempt } from "sherd/core/replication/coordinator";
 import { Traffic } from "sherd/core/replication/leadership";

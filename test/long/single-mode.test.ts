@@ -1,3 +1,4 @@
+/** The client and the tools work through the RESP port. */
 import { join } from "node:path";
 import { connect, RespConnection } from "@sherd/client";
 import { sherd } from "@sherd/testkit";

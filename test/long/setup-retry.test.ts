@@ -1,3 +1,4 @@
+/** The test harness retries a setup only for a taken port or a stall, and hides no node's failure. */
 import { once } from "node:events";
 import { appendFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";

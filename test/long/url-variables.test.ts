@@ -1,3 +1,4 @@
+/** Variables name a cluster for every protocol, and `sherd status` passes dead nodes. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";

@@ -1,3 +1,4 @@
+/** An import checks its whole input before it writes, and refuses what a node would refuse. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { encodeCommand, RespConnection, RespError } from "@sherd/client";

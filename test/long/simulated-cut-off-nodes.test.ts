@@ -1,6 +1,7 @@
+/** Clients leave a node that is cut off. */
 import { expect, test } from "vitest";
-import { runSeed } from "../run.ts";
-import { CUT_OFF, SITUATIONS } from "./index.ts";
+import { CUT_OFF, SITUATIONS } from "../../packages/sim/src/cut-off/index.ts";
+import { runSeed } from "../../packages/sim/src/run.ts";
 
 test.each(SITUATIONS)("%s", (situation) => {
   const seed = BigInt(SITUATIONS.indexOf(situation) + 1);

@@ -1,12 +1,17 @@
+/** SCAN in a script returns the same pages wherever the keys are, and a loop takes linear time. */
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { LEVEL_6, SLOT_COUNT } from "../../base/index.ts";
-import { restrictedScript } from "../../execution/commands/index.ts";
-import { OverlayChanges } from "../../execution/commands/machinery/runtime/overlay-changes.ts";
-import { shown } from "../../execution/commands/testing/rows.ts";
-import { ListedSlots } from "../../execution/state-machine/index.ts";
-import { RowLookups } from "../../execution/state-machine/rows/row-lookups.ts";
-import { KeyScanner } from "../../storage/store/key-scanner.ts";
-import { type Parsed, parse, TestCluster } from "./testing/cluster.ts";
+import { LEVEL_6, SLOT_COUNT } from "../../packages/server/src/core/base/index.ts";
+import { restrictedScript } from "../../packages/server/src/core/execution/commands/index.ts";
+import { OverlayChanges } from "../../packages/server/src/core/execution/commands/machinery/runtime/overlay-changes.ts";
+import { shown } from "../../packages/server/src/core/execution/commands/testing/rows.ts";
+import { ListedSlots } from "../../packages/server/src/core/execution/state-machine/index.ts";
+import { RowLookups } from "../../packages/server/src/core/execution/state-machine/rows/row-lookups.ts";
+import {
+  type Parsed,
+  parse,
+  TestCluster,
+} from "../../packages/server/src/core/replication/coordinator/testing/cluster.ts";
+import { KeyScanner } from "../../packages/server/src/core/storage/store/key-scanner.ts";
 
 /** Deletes all matches in one call, like the group flush of WordPress' Redis Object Cache. */
 const FLUSH_GROUP = `local cursor, deleted = 0, 0

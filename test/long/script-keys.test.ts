@@ -1,3 +1,4 @@
+/** Scripts may pass data in KEYS, on a shard and on the coordinator. */
 import { connect } from "@sherd/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { SherdClient } from "../../packages/server/src/front/grpc/testing/sherd-client.ts";

@@ -3,15 +3,15 @@
 import type { ExecutionLoad } from "sherd/core/replication/leadership";
 import { ReplicaRequests } from "sherd/core/replication/replica";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { patched } from "./bugs/cross-shard-bugs.ts";
+import { patched } from "../../packages/sim/src/bugs/cross-shard-bugs.ts";
 import {
   gatheredLeadersReturn,
   gatheringIgnoresClients,
   readOvertakesItsSender,
   retryWithoutLocks,
-} from "./bugs/waiting-bugs.ts";
-import type { Sabotage } from "./node/index.ts";
-import { type Command, type Steps, ZONE_TIMING, ZoneScenario } from "./testing/zone-scenario.ts";
+} from "../../packages/sim/src/bugs/waiting-bugs.ts";
+import type { Sabotage } from "../../packages/sim/src/node/index.ts";
+import { type Command, type Steps, ZONE_TIMING, ZoneScenario } from "../../packages/sim/src/testing/zone-scenario.ts";
 
 const install = (hooks: Sabotage): void => onTestFinished(hooks.patch!());
 

@@ -1,3 +1,4 @@
+/** WAIT and the operators' commands work with ioredis. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { Redis } from "ioredis";

@@ -1,3 +1,4 @@
+/** Sparse values keep their stored size in exports, backups and copies. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";

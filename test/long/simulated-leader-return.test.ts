@@ -1,6 +1,7 @@
+/** Leaderships return to a restarted node without stalling its clients. */
 import { expect, test } from "vitest";
-import { runSeed } from "../run.ts";
-import { LEADER_RETURN, SITUATIONS } from "./index.ts";
+import { LEADER_RETURN, SITUATIONS } from "../../packages/sim/src/leader-return/index.ts";
+import { runSeed } from "../../packages/sim/src/run.ts";
 
 // The first two situations and the last are the control runs of the deliberate bugs.
 test.each(SITUATIONS.slice(2, -1))("%s", (situation) => {

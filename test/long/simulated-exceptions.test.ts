@@ -1,17 +1,18 @@
+/** A request that throws gets an error, and the other requests get correct results. */
 import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, Glob, InvariantViolation, latin1Bytes, markFatal, SherdError } from "sherd/core/base";
 import { LARGE_REPLY_LIMITS } from "sherd/core/execution/admission";
 import { type CommandSpec, commandByName } from "sherd/core/execution/commands";
 import { ReplyStream } from "sherd/core/execution/resp";
 import { afterEach, expect, test, vi } from "vitest";
-import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
-import { testLua } from "../../server/src/core/execution/scripting/testing/lua.ts";
-import { ContainedExceptions } from "../../server/src/core/node/contained-exceptions.ts";
-import { PlantedException } from "./node/index.ts";
-import { runSeed } from "./run.ts";
-import { Scenario } from "./testing/scenario.ts";
-import { THROWING_REQUESTS } from "./throwing-requests.ts";
-import { ClientConnection } from "./workload/connection.ts";
+import { shown } from "../../packages/server/src/core/execution/commands/testing/rows.ts";
+import { testLua } from "../../packages/server/src/core/execution/scripting/testing/lua.ts";
+import { ContainedExceptions } from "../../packages/server/src/core/node/contained-exceptions.ts";
+import { PlantedException } from "../../packages/sim/src/node/index.ts";
+import { runSeed } from "../../packages/sim/src/run.ts";
+import { Scenario } from "../../packages/sim/src/testing/scenario.ts";
+import { THROWING_REQUESTS } from "../../packages/sim/src/throwing-requests.ts";
+import { ClientConnection } from "../../packages/sim/src/workload/connection.ts";
 
 const RUN = { profile: THROWING_REQUESTS, steps: 0, nodes: 3, shards: 3 };
 const FAILED: unknown = expect.stringContaining("SHERD_INTERNAL_ERROR");

@@ -1,3 +1,4 @@
+/** Clients aggregate and read cursors on both ports and through the proxy. */
 import { Cluster } from "ioredis";
 import { createClient } from "redis";
 import { expect, onTestFinished, test } from "vitest";

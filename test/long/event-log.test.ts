@@ -1,3 +1,4 @@
+/** The event log records commands once, by every route and on every node. */
 import { expect, onTestFinished, test } from "vitest";
 import { register } from "../../packages/server/src/cli/events.ts";
 import { runCli } from "../../packages/server/src/cli/testing/run-cli.ts";

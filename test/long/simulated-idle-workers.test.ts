@@ -1,6 +1,7 @@
+/** Workers that wait in blocking pops cost little, and still get their jobs. */
 import { expect, test } from "vitest";
-import { runSeed } from "../run.ts";
-import { IDLE_WORKERS, SITUATIONS } from "./index.ts";
+import { IDLE_WORKERS, SITUATIONS } from "../../packages/sim/src/idle-workers/index.ts";
+import { runSeed } from "../../packages/sim/src/run.ts";
 
 test.each(SITUATIONS)("%s", (situation) => {
   const seed = BigInt(SITUATIONS.indexOf(situation) + 1);

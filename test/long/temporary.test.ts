@@ -1,3 +1,4 @@
+/** Temporary nodes follow the manual's recipe, and leave no files. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
