@@ -12,7 +12,7 @@ const LOOK_AHEAD_BYTES_MAX: number = 4 * 1024 * 1024;
 const PINNED_LOOK_AHEADS_MAX = 16;
 /**
  * At most this many rows are prefetched for entries that have not been applied. A follower can fall behind by millions
- * of keys, whose prefetches would fill its memory and delay the rows that it needs first.
+ * of keys. Prefetching all of them would exhaust its memory, and delay the reads for the current entry.
  */
 export const PREFETCHED_ROWS_MAX = 16_384;
 
