@@ -1,5 +1,5 @@
-import { concatBytes } from "sherd/core/base";
-import type { Reply } from "sherd/core/execution/commands";
+import { concatBytes, type GroupId, type Term } from "sherd/core/base";
+import { INDETERMINATE, type Reply } from "sherd/core/execution/commands";
 import { PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import { type Argv, showReply } from "./checkers/model/index.ts";
 import { Harness } from "./harness.ts";
@@ -27,7 +27,8 @@ const TRUST_MS = 1_200;
 /** This is shorter than a batch, so that the coordinator's queue is never empty. */
 const ARRIVAL_MS = 2;
 
-/** With two shards, the keys `a` and `b` are in different ones. */
+/** With two shards, the busy key `a` is in the second, and `b` is in the first. */
+const BUSY_SHARD = 2 as GroupId;
 const INCR: Argv = ["incr", "a"];
 const CROSS_SHARD: readonly Argv[] = [["multi"], INCR, ["incr", "b"], ["lpos", "{a}list", "x"], ["exec"]];
 const SCRIPT: Argv = ["eval", "return redis.call('incr', KEYS[1])", "1", "a"];
@@ -182,19 +183,28 @@ class Run extends Harness {
     const { world } = this;
     let commands: readonly Argv[] = [];
     let sentMs = 0;
+    let sentTerm: Term | undefined;
     const replies: Reply[] = [];
+    const leaderTerm = (): Term | undefined => host.node?.leaderOf(BUSY_SHARD)?.term;
     const fail = (what: string): never => {
       throw new Violation(NO_STARVATION, `${commands.join("; ")} on ${host.name}: ${what}`);
+    };
+    const send = (): void => {
+      sentTerm = leaderTerm();
+      connection?.send(concatBytes(commands.map(encode)));
     };
     const sendNext = (): void => {
       const step = caller.next(replies.splice(0));
       if (step.done === true) this.#callers -= 1;
       [commands, sentMs] = [step.value ?? [], world.nowMs];
-      connection?.send(concatBytes(commands.map(encode)));
+      send();
     };
     const connection = ClientConnection.open(world, world.random.stream(CONVOYS), host, false, {
       onBroken: () => fail("the connection broke"),
       onReply(reply) {
+        // A leadership may move to its preferred node. A client then repeats a write of its session with the same number.
+        const isInDoubt = reply.type === "error" && reply.kind === INDETERMINATE.kind;
+        if (isInDoubt && commands[0]?.[0] === "sherd.once" && leaderTerm() !== sentTerm) return send();
         if (reply.type === "error") fail(`${reply.kind} ${reply.text}`);
         if (world.nowMs - sentMs > REPLY_MS_MAX) fail(`the reply took ${Math.round(world.nowMs - sentMs)} ms`);
         if (replies.push(reply) === commands.length) sendNext();
