@@ -1,4 +1,4 @@
-import { latin1Bytes } from "sherd/core/base";
+import { latin1Bytes, META_GROUP } from "sherd/core/base";
 import { expect, test, vi } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 
@@ -31,8 +31,24 @@ test("a client whose password no longer works is closed before any command is se
   admin.ask("ACL SETUSER app resetpass >new");
   run.runFor(500);
   wire.break();
-  expect(client.take(3)).toEqual([expect.stringMatching(/^-INDETERMINATE/)]);
+  expect(client.take(3)).toEqual([expect.stringMatching(/^-INDETERMINATE .*cannot be restored: WRONGPASS/)]);
   expect([client.isClosed, admin.ask("EXISTS as-default")]).toEqual([true, ["0"]]);
+});
+
+test("a node that does not know a new user yet does not end that user's connection", () => {
+  const { run, site, client } = start();
+  const { scenario, network } = site;
+  const lagging = scenario.others(run.node, scenario.leaderOf(META_GROUP))[0]!;
+  scenario.isolate(lagging);
+  expect([client.ask("ACL SETUSER app on >pw ~* +@all"), client.ask("AUTH app pw")]).toEqual([["OK"], ["OK"]]);
+  const wire = site.loseReply("INCR", () => client.send("INCR n"));
+  const { dial } = network;
+  const spy = vi.spyOn(network, "dial").mockImplementation((_name, ...rest) => dial(lagging.name, ...rest));
+  wire.break();
+  run.runFor(300);
+  expect(site.wires.some(({ host, sent }) => host === lagging && sent.includes("AUTH"))).toBe(true);
+  spy.mockRestore();
+  expect([client.take(1), client.ask("ACL WHOAMI")]).toEqual([["1"], ["app"]]);
 });
 
 test("a client whose SELECT has failed never reaches another database", () => {

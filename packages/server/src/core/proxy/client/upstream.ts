@@ -1,9 +1,10 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { coverageProbe, latin1Bytes } from "../../base/index.ts";
-import type { ConnectionState, LaneState } from "../../execution/commands/index.ts";
+import { type ConnectionState, type LaneState, noEffectError } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
 import {
   addressText,
+  errorFrame,
   type Frame,
   isError,
   isFullNode,
@@ -26,6 +27,13 @@ const HANDSHAKE: ExchangeOptions = { isHandshake: true, hedging: "cheap" };
 const UNHEDGED: ExchangeOptions = {};
 const INVALIDATE_ALL = latin1Bytes(">2\r\n$10\r\ninvalidate\r\n_\r\n");
 const TCP_ADDRESS = /^([\d.]{7,15}|\[[\w:.%]{2,64}\]):\d{1,5}$/;
+const OUTDATED_NODE = errorFrame(
+  noEffectError("CLUSTERDOWN", "The proxy's node has an outdated cluster map, and the command had no effect"),
+);
+
+/** It is false if a node of 0.8.0 has reported one of the states. */
+const hasOlderMap = (state: ConnectionState, other: ConnectionState): boolean =>
+  state.clusterId === other.clusterId && (state.mapVersion ?? Number.POSITIVE_INFINITY) < (other.mapVersion ?? 0);
 
 /** What the connection needs of its client. */
 export interface UpstreamOwner extends Waiter {
@@ -63,8 +71,8 @@ export class Upstream implements LinkHandler, Watched {
   needsConnection = true;
   /** The client may have cached a reply that no node tracks. */
   isCacheInDoubt = false;
-  /** The client's state cannot be restored, so no command may be sent any more. */
-  #isUnusable = false;
+  /** Why the client's state is lost. Once this is set, no command may be sent any more. */
+  abandonedBecause: string | undefined;
   #isReady = false;
   #exchange: Exchange | undefined;
   #watchdog: Watchdog | undefined;
@@ -89,6 +97,10 @@ export class Upstream implements LinkHandler, Watched {
 
   get isInFlight(): boolean {
     return this.#exchange !== undefined;
+  }
+
+  get #isUnusable(): boolean {
+    return this.abandonedBecause !== undefined;
   }
 
   get bufferedBytes(): number {
@@ -194,7 +206,7 @@ export class Upstream implements LinkHandler, Watched {
 
   /** The client's data or state is lost, so none of its commands may be sent any more. */
   abandon(why: string): void {
-    this.#isUnusable = true;
+    this.abandonedBecause = why;
     this.pause.onAbandoned(why);
     this.#owner.dismiss(why);
   }
@@ -252,10 +264,8 @@ export class Upstream implements LinkHandler, Watched {
     if (state.nodeId !== target.nodeId && target === sites.target) target.site.choice.markBalanced();
     if (state.wasClosed) this.#owner.dismiss("the node has closed it, as for CLIENT KILL or a timeout");
     const error = greeting.errorIn(replies);
-    if (error !== undefined && !isRetryable(error, false))
-      return this.abandon(`its state cannot be restored: ${lineOf(error)}`);
-    this.pause.lastError = error ?? this.pause.lastError;
-    if (error !== undefined || this.link?.isClosed !== false) return;
+    if (error !== undefined) return this.#onStateRefused(error, state);
+    if (this.link?.isClosed !== false) return;
     this.greeted = state;
     if (this.state === undefined) this.adopt(state);
     else coverageProbe("proxy: connection restored");
@@ -264,6 +274,13 @@ export class Upstream implements LinkHandler, Watched {
     this.needsConnection = false;
     // With BCAST, the client may have cached values of other connections during the gap.
     this.#clearCache();
+  }
+
+  /** A node with an outdated map may lack the client's user, or the format level that one of its options needs. */
+  #onStateRefused(error: Frame, refusing: ConnectionState): void {
+    if (isRetryable(error, false)) this.pause.lastError = error;
+    else if (this.state !== undefined && hasOlderMap(refusing, this.state)) this.pause.lastError = OUTDATED_NODE;
+    else this.abandon(`its state cannot be restored: ${lineOf(error)}`);
   }
 
   /** A new client is refused if all nodes are full. One that has a state keeps trying. */

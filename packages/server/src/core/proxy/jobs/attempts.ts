@@ -86,8 +86,8 @@ export class Attempts {
   #needsNewSession = false;
   /** The error with which the node has refused a session to a user who may write. */
   #sessionRefusal: string | undefined;
-  /** Why the outcome is unknown. */
-  #why = "no node has answered in time";
+  /** The reason for the verdict `unknown`. */
+  #why: string | undefined;
   readonly #caller: Caller;
 
   /** `commands` are those that the request runs. */
@@ -256,10 +256,11 @@ export class Attempts {
     const { upstream, shared } = this.#caller;
     if (!this.isInDoubt) return upstream.pause.expire();
     shared.counts.indeterminate += 1;
-    shared.log.log(shared.env.monotonicMs(), "warn", "unknown", "the outcome of a write is unknown", {
-      why: this.#why,
-    });
-    return errorFrame(errorReply("INDETERMINATE", `The write may or may not have taken effect: ${this.#why}`));
+    const { abandonedBecause } = upstream;
+    const disconnection = abandonedBecause && `the proxy disconnects this client, because ${abandonedBecause}`;
+    const why = this.#why ?? disconnection ?? "no node has answered in time";
+    shared.log.log(shared.env.monotonicMs(), "warn", "unknown", "the outcome of a write is unknown", { why });
+    return errorFrame(errorReply("INDETERMINATE", `The write may or may not have taken effect: ${why}`));
   }
 
   /** The caller must call this at the end, also if the job is abandoned. */

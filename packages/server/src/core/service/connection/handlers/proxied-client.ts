@@ -110,5 +110,6 @@ function stateOf(token: string, client: Client, { node, access, closedProxied }:
     restore: client.selectFailed ? null : commandsToRestore(client),
     isOrderedBySlot: orderedPipelines === "slot",
     lane: laneStateOf(client),
+    mapVersion: node.map.version,
   };
 }

@@ -108,6 +108,8 @@ export interface ConnectionState {
   readonly isOrderedBySlot?: boolean | undefined;
   /** It is left out if the connection has no user, or a state that it cannot share with others. Since 0.9.0. */
   readonly lane?: LaneState | undefined;
+  /** The version of the node's cluster map, which has the users and the format level. Since 0.9.0. */
+  readonly mapVersion?: number | undefined;
 }
 
 /** What a lane needs in order to run a client's commands. */
