@@ -44,7 +44,8 @@ function storedLeakOf(world: World, host: SimHost, keptRoots: readonly number[])
   const records = rowsUnder(world, host, [Uint8Array.from(RECORDS)], RECORDS_MAX);
   const prefixesWith = (status: number): Uint8Array[] =>
     records.flatMap(([key, value]) => (value[0] === status ? key.slice(RECORDS.length) : []));
-  if (records.length === 0) return "no readable record of a key prefix";
+  const hasReplicas = [...(host.node?.replicas() ?? [])].length > 0;
+  if (records.length === 0 && hasReplicas) return "no readable record of a key prefix";
   if (prefixesWith(INDEX_ROOT).some(({ buffer }) => !keptRoots.includes(new DataView(buffer).getUint32(0))))
     return "a stored root";
   const { length } = rowsUnder(world, host, prefixesWith(SEGMENT), 1);
