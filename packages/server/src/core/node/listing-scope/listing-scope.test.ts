@@ -128,12 +128,27 @@ test("slots that are about to arrive are covered, because this node's map may la
 
 test("a node names itself instead of a leader that has long been silent, and remembers that after a restart", () => {
   const node = new Fixture();
-  expect([...node.scope.nameMasters().values()]).toEqual([OTHER, OTHER]);
+  expect([...node.scope.nameMasters()!.values()]).toEqual([OTHER, OTHER]);
   node.hintAgeMs = RETENTION_MS - TOPOLOGY_VALID_MS;
-  expect([...node.scope.nameMasters().values()]).toEqual([OTHER, SELF]);
+  expect([...node.scope.nameMasters()!.values()]).toEqual([OTHER, SELF]);
   expect(node.slots).toEqual([REMOTE_SLOTS]);
   node.restart();
   expect(node.slots).toEqual([ALL_SLOTS]);
+});
+
+test("a node gives no topology that it would not cover after a restart", () => {
+  const node = new Fixture();
+  node.eligibility.diskUnhealthy = true;
+  expect(node.scope.nameMasters()?.size).toBe(2);
+  node.hintAgeMs = Number.POSITIVE_INFINITY;
+  expect(node.scope.nameMasters()).toBeUndefined();
+  node.eligibility.diskUnhealthy = false;
+  node.writeError = "no space is left";
+  expect(node.scope.nameMasters()).toBeUndefined();
+  node.writeError = undefined;
+  expect([node.scope.nameMasters()?.size, node.file]).toEqual([2, "8192-16383\n"]);
+  node.eligibility.diskUnhealthy = true;
+  expect(node.scope.nameMasters()?.size).toBe(2);
 });
 
 test("the file is written once a stuck or full disk works again", () => {

@@ -83,16 +83,20 @@ export class ListingScope {
 
   /**
    * Returns the master of each shard, for a topology that is sent to a client. If this node knows no leader, it names
-   * itself, because no other node would know that it has to cover the shard.
+   * itself, because no other node would know that it has to cover the shard. It returns undefined if it cannot save
+   * that, and would forget it in a restart.
    */
-  nameMasters(): ReadonlyMap<GroupId, NodeId> {
+  nameMasters(): ReadonlyMap<GroupId, NodeId> | undefined {
     const { self, map, eligibility } = this.#deps;
-    const known = this.#ledMs.size;
     const masters = new Map(map.current.shards.map(({ group }) => [group, this.#recentLeaderOf(group) ?? self]));
-    for (const [group, master] of masters) if (master === self) this.#record(group);
-    // A write to a stuck disk would block the process. `tick` saves the slots later.
-    if (this.#ledMs.size > known && !eligibility.diskUnhealthy) this.#saved.replace(this.#slotsToSave());
-    return masters;
+    const own = [...masters.keys()].filter((group) => masters.get(group) === self);
+    for (const group of own) this.#record(group);
+    const hosted = this.#hostedShards();
+    const remote = own.flatMap((group) => (hosted.includes(group) ? [] : (this.#slots.get(group) ?? [])));
+    if (this.#saved.includes(remote)) return masters;
+    // A write to a stuck disk would block the process.
+    if (!eligibility.diskUnhealthy) this.#saved.replace(this.#slotsToSave());
+    return this.#saved.includes(remote) ? masters : undefined;
   }
 
   /** Returns the slots for a command that begins now. The caller may change the set. */

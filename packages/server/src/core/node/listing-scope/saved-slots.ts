@@ -33,6 +33,11 @@ export class SavedSlots {
     return this.#ranges;
   }
 
+  includes(ranges: readonly SlotRange[]): boolean {
+    // The saved ranges are merged, so each of the given ones must lie within one of them.
+    return ranges.every(({ from, to }) => this.#ranges.some((saved) => saved.from <= from && to <= saved.to));
+  }
+
   /** Writes the file durably if its content differs. A failure is logged, and the next call tries again. */
   replace(slots: SlotSet): void {
     const { env, disk, warnings } = this.#deps;

@@ -7,6 +7,7 @@ import {
   integer,
   mapOf,
   type NodeHandlers,
+  noEffectError,
   OK,
   type Reply,
   verbatim,
@@ -15,6 +16,19 @@ import type { NodeApi } from "../../node/index.ts";
 import type { NodeInfo, ShardInfo, SlotRange } from "../../replication/cluster/index.ts";
 import { memberHandlers, NODE_NAME_BYTES_MAX } from "./members.ts";
 import type { AdminSources } from "./sources.ts";
+
+/** The node that a topology names as the master of each shard. */
+type Masters = ReadonlyMap<GroupId, NodeId>;
+
+const NO_TOPOLOGY = noEffectError(
+  "CLUSTERDOWN",
+  "This node knows no leader of a shard, and its disk is slow or full. Ask another node for the topology",
+);
+
+function topologyReply(node: NodeApi, replyOf: (masters: Masters) => Reply): Reply {
+  const masters = node.listingScope.nameMasters();
+  return masters === undefined ? NO_TOPOLOGY : replyOf(masters);
+}
 
 /** Returns the nodes of a shard: first its master, then the reachable nodes, then the others. */
 function membersOf(node: NodeApi, shard: ShardInfo, master: NodeId): NodeInfo[] {
@@ -40,8 +54,7 @@ const isReachable = (node: NodeApi, id: NodeId): boolean => id === node.id || no
  * FLUSHALL. ioredis with `scaleReads` never sends READONLY to a master, and so keeps being redirected by it. A node
  * that leads any shard is therefore never listed as a replica.
  */
-function slots(node: NodeApi): Reply {
-  const masters = node.listingScope.nameMasters();
+function slots(node: NodeApi, masters: Masters): Reply {
   const leaders = new Set(masters.values());
   const items: Reply[] = [];
   for (const shard of node.map.shards) {
@@ -71,11 +84,10 @@ const hostFields = (host: string): [string, Reply][] =>
         ["hostname", bulkText(host)],
       ];
 
-function shards({ node, serverInfo }: AdminSources): Reply {
+function shards({ node, serverInfo }: AdminSources, masters: Masters): Reply {
   // Redis uses a different field name for a TLS port.
   const port = serverInfo.tls === true ? "tls-port" : "port";
   const offsets = new Map<GroupId, number>(node.inspect().replicas.map(({ group, applied }) => [group, applied]));
-  const masters = node.listingScope.nameMasters();
   return array(
     node.map.shards.map((shard) => {
       const leader = masters.get(shard.group) as NodeId;
@@ -105,9 +117,8 @@ function shards({ node, serverInfo }: AdminSources): Reply {
 }
 
 /** Returns the slot ranges of each master, in ascending order and with adjacent ranges merged. */
-function slotsLed(node: NodeApi): Map<NodeId, SlotRange[]> {
+function slotsLed(node: NodeApi, masters: Masters): Map<NodeId, SlotRange[]> {
   const led = new Map<NodeId, SlotRange[]>();
-  const masters = node.listingScope.nameMasters();
   for (const shard of node.map.shards) {
     const leader = masters.get(shard.group) as NodeId;
     const ranges = led.get(leader) ?? [];
@@ -134,8 +145,8 @@ const rangeText = ({ from, to }: SlotRange): string => (from === to ? String(fro
  * CLUSTER NODES. A Redis node leads or follows one shard, whereas a sherd node does both, for several. Each node is
  * shown as the master of the slots that it currently leads, which is what clients and redis-benchmark expect.
  */
-function nodes(node: NodeApi): string {
-  const led = slotsLed(node);
+function nodes(node: NodeApi, masters: Masters): string {
+  const led = slotsLed(node, masters);
   let text = "";
   for (const { id, addresses } of node.map.nodes.values()) {
     const self = id === node.id;
@@ -231,10 +242,10 @@ export function clusterHandlers(sources: AdminSources): NodeHandlers<unknown> {
     "cluster|links": () => links(node),
     "cluster|myid": () => bulkText(node.id),
     "cluster|myshardid": () => bulkText(node.id),
-    "cluster|nodes": () => verbatim(nodes(node)),
+    "cluster|nodes": () => topologyReply(node, (masters) => verbatim(nodes(node, masters))),
     "cluster|replicas": ([name]) => replicas(name as Uint8Array, node),
-    "cluster|shards": () => shards(sources),
+    "cluster|shards": () => topologyReply(node, (masters) => shards(sources, masters)),
     "cluster|slaves": ([name]) => replicas(name as Uint8Array, node),
-    "cluster|slots": () => slots(node),
+    "cluster|slots": () => topologyReply(node, (masters) => slots(node, masters)),
   };
 }
