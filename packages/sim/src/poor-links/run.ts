@@ -72,7 +72,6 @@ class Run extends Harness {
   readonly #situations: Readonly<Record<Situation, (victim: SimHost) => void>> = {
     "a node is distant": (victim) => {
       this.#delay(this.#pathsOf(victim));
-      this.#pauseNowAndThen(24_000);
       this.#checkGivesWay(victim, "network-slow", 25_000);
       this.#heal();
       if (!this.#watchFor(30_000, () => leads(victim)))
@@ -98,7 +97,6 @@ class Run extends Harness {
     },
     "only a distant node can take over": (victim) => {
       this.#delay(this.#pathsOf(victim));
-      this.#pauseNowAndThen(24_000);
       this.#checkGivesWay(victim, "network-slow", 25_000);
       for (const load of this.#loads) load.readsOnly = true;
       const others = this.others(victim);
@@ -171,6 +169,7 @@ class Run extends Harness {
 
   #delay(paths: readonly Path[]): void {
     for (const path of paths) this.cluster.network.slow(...path, ONE_WAY_MS, Number.POSITIVE_INFINITY);
+    this.#pauseNowAndThen(24_000);
   }
 
   /** Only the longer outages close the connections. Returns the period. */
