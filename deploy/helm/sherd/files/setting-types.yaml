@@ -40,3 +40,4 @@ enableDebugCommand: choice
 logRequests: boolean
 logLevel: text
 logFormat: text
+searchDefaultDialect: count
