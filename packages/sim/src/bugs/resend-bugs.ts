@@ -30,6 +30,7 @@ export const resendBugs: readonly Bug[] = withProfile(RESENDS, [
     name: "late-heartbeat-starts-election",
     what: "a follower's election timer runs while the heartbeats are behind the data in flight",
     make: () => patched(BusyNodes, () => ({ onFullLink() {} })),
+    situation: "heartbeats wait",
     breaks: "a full link causes no election",
   },
 ]);

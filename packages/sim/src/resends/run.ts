@@ -2,7 +2,7 @@ import { assert, groupId, REQUEST_MS_MAX } from "sherd/core/base";
 import { Role } from "sherd/core/raft";
 import type { Argv } from "../checkers/model/index.ts";
 import { Cluster } from "../cluster.ts";
-import { Harness, KIB, situationOf } from "../harness.ts";
+import { Harness, KIB, namedSituation, situationOf } from "../harness.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
 import type { Program } from "../transactions/index.ts";
@@ -13,10 +13,19 @@ import { ResendCounter } from "./counter.ts";
 export const RESENDS = "resends";
 
 /** Consecutive seeds, from 1 on, play these in turn. */
-export const SITUATIONS = ["requests wait", "appends wait", "replies wait", "cross-shard writes wait"] as const;
+export const SITUATIONS = [
+  "requests wait",
+  "appends wait",
+  "replies wait",
+  "cross-shard writes wait",
+  "heartbeats wait",
+] as const;
 
 /** With so few values, each takes longer to cross a link than the timer that resends. */
 const CLIENTS = 6;
+/** With half the values, the links are so slow that the smallest send window takes longer than an election timeout. */
+const clientsIn = (situation: (typeof SITUATIONS)[number]): number =>
+  situation === "heartbeats wait" ? CLIENTS / 2 : CLIENTS;
 const VALUE_BYTES = 900 * KIB;
 const NO_RESEND = "nothing is resent over a connection that still has it";
 const KEEPS_LEADERS = "a full link causes no election";
@@ -29,7 +38,9 @@ function startCluster(world: World, sabotage: Sabotage): Cluster {
   const { cluster } = new Harness(world, { shards: 2, sabotage, sizes });
   for (const { clocks } of cluster.hosts) clocks.isExact = true;
   cluster.start();
-  world.runFor(6_000);
+  // The links fill up midway between two checks of the leaders' placement. A transfer that began at the same moment would
+  // return writes, which are rightly sent again. One that is due at the next check has to wait.
+  world.runFor(5_000);
   return cluster;
 }
 
@@ -55,12 +66,12 @@ function runAll(world: World, host: SimHost, commands: readonly Argv[], afterEve
 }
 
 /** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export function playResends(world: World, { sabotage }: DriverOptions): number {
-  const situation = situationOf(world, SITUATIONS);
+export function playResends(world: World, options: DriverOptions): number {
+  const situation = namedSituation(options, SITUATIONS, String) ?? situationOf(world, SITUATIONS);
   const counter = new ResendCounter();
-  const { hosts, network } = startCluster(world, { ...sabotage, links: (links) => counter.observe(links) });
+  const { hosts, network } = startCluster(world, { ...options.sabotage, links: (links) => counter.observe(links) });
   // The hash tag "b" is in the first shard, and "a" in the second.
-  const keys = Array.from({ length: CLIENTS }, (_, at) => `{b}${at}`);
+  const keys = Array.from({ length: clientsIn(situation) }, (_, at) => `{b}${at}`);
   const random = world.random.stream(RESENDS);
   const entry = random.pick(hosts.filter(({ node }) => node?.replicaOf(groupId(1))?.leads !== true));
   let commands: Argv[] = keys.map((key) => ["set", key, valueFor(key)]);
@@ -73,7 +84,7 @@ export function playResends(world: World, { sabotage }: DriverOptions): number {
     commands = keys.map((key) => ["mset", key, valueFor(key), `{a}${key}`, "v"]);
   }
   // One pass of the values over a link takes longer than the timeout of a request.
-  const bytesPerMs = (CLIENTS * VALUE_BYTES) / (random.between(1.5, 1.8) * REQUEST_MS_MAX);
+  const bytesPerMs = (keys.length * VALUE_BYTES) / (random.between(1.5, 1.8) * REQUEST_MS_MAX);
   const senders = situation === "requests wait" ? [entry] : hosts.filter((host) => host !== entry);
   for (const from of senders)
     for (const to of hosts) if (to !== from) network.slow(from.info.id, to.info.id, 0, bytesPerMs);
@@ -86,9 +97,10 @@ export function playResends(world: World, { sabotage }: DriverOptions): number {
       [...(node?.replicas() ?? [])].some(({ role }) => role === Role.preCandidate),
     );
   });
+  // An election also makes nodes resend, so it is reported first.
+  if (campaigner !== undefined) throw new Violation(KEEPS_LEADERS, `${campaigner.name} has begun to campaign`);
   if (Object.values(counter.resent).some((count) => count > 0))
     throw new Violation(NO_RESEND, JSON.stringify(counter.resent));
-  if (campaigner !== undefined) throw new Violation(KEEPS_LEADERS, `${campaigner.name} has begun to campaign`);
   assert(world.nowMs - startMs > REQUEST_MS_MAX && counter.compared > 0, "the values have waited for a link");
   return commands.length;
 }

@@ -2,6 +2,7 @@ import { coverageProbe, type Index, META_GROUP, type Term } from "../../base/ind
 import { noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { ApplyRate } from "./apply-rate.ts";
+import { CommitDelay } from "./commit-delay.ts";
 import { confirmsLeader } from "./confirmation.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import type { Clocks } from "./proposal-builder.ts";
@@ -33,6 +34,7 @@ const READ_TIMEOUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be 
 export class ReplicaRequests {
   readonly proposals: Proposals;
   readonly applyRate: ApplyRate = new ApplyRate();
+  readonly #commitDelay: CommitDelay = new CommitDelay();
   readonly #node: NodeServices;
   readonly #clocks: Clocks;
   readonly #replica: ReplicaView;
@@ -96,6 +98,11 @@ export class ReplicaRequests {
   /** Whether a large write is waiting to be proposed, or some of its entries have not been applied. */
   get isStaging(): boolean {
     return this.proposals.isStaging;
+  }
+
+  /** Whether entries take longer than an election timeout to commit, for example because the links are full. */
+  get commitsSlowly(): boolean {
+    return this.#commitDelay.exceedsElectionTimeout;
   }
 
   /** Whether the replica is sending the rows of slots that move to another shard, or did so within the last minute. */
@@ -202,6 +209,7 @@ export class ReplicaRequests {
   onProposed(proposalId: number, term: Term, index: Index): void {
     this.proposals.accepted(proposalId, term, index);
     this.applyRate.onProposed(index, this.#node.env);
+    this.#commitDelay.onProposed(index);
     if (this.#replica.leads && this.#mayPropose()) this.#propose();
   }
 
@@ -281,6 +289,7 @@ export class ReplicaRequests {
   /** Fails the requests that have waited too long. */
   tick(nowMs: number, arrivedBeforeMs: number): void {
     this.#readServer.tick(nowMs, arrivedBeforeMs);
+    this.#commitDelay.tick(this.#replica.committed, this.leads);
     this.proposals.expire(arrivedBeforeMs, this.leads ? this.#replica.term : undefined);
     this.#waitedTicks = this.proposals.empty ? 0 : this.#waitedTicks + 1;
     for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);
