@@ -140,6 +140,9 @@ export const bugs: readonly Bug[] = [
     what: "a leader serves reads without confirming its leadership",
     make: () => readWithoutRound,
     profile: "leases",
+    // A lease would make the new leader wait, which shortens the time in which both serve.
+    profileChanges: { leases: 0, faults: ["deposed unawares"], share: 1, everyMs: [100, 500], network: "good" },
+    commandNames: [],
     breaks: "linearizability",
   },
   {

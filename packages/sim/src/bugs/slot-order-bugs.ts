@@ -120,6 +120,7 @@ export const slotOrderBugs: readonly Bug[] = [
     name: "slot-order-omits-further-slots",
     what: "a request that joins others at the coordinator brings only the slot of its first key",
     make: () => miscounted(({ slot, slots = [] }) => ({ slots: typeof slots === "number" ? slots : hashSlotOf(slot) })),
+    timing: slowCoordinator,
   },
   {
     ...BY_SLOT,

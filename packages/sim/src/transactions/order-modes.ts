@@ -13,6 +13,7 @@ const APPENDS_MAX = 48;
 const PIPELINE_MAX = 12;
 const STEADY_GAP_MS = 30;
 const WATCH_PROBABILITY = 0.15;
+const CHAIN_PROBABILITY = 0.3;
 const SCRIPT_PROBABILITY = 0.3;
 
 interface Drawn {
@@ -28,6 +29,11 @@ const setupFor = (mode: Mode): TransactionClient["setup"] => [
 const asCommand = (steps: readonly ListStep[]): Drawn => ({
   steps,
   request: { how: "command", request: steps.map(commandOf), repliesOf: (reply) => [reply] },
+});
+
+const asMget = (steps: readonly ListStep[]): Drawn => ({
+  steps,
+  request: { ...asTransaction(steps), how: "MGET", request: [["mget", ...steps.map(({ key }) => key)]] },
 });
 
 const tagOf = ({ key }: ListStep): string => key.slice(key.indexOf("{") + 1, key.indexOf("}"));
@@ -85,7 +91,19 @@ export class OrderModes {
     const all = Array.from({ length: 2 + random.below(PIPELINE_MAX - 1) }, () =>
       this.#draw(random, random.chance(singleShare), random.chance(writeShare)),
     );
+    if (random.chance(CHAIN_PROBABILITY)) all.unshift(...this.#drawChain(random));
     yield* this.#send(client, all, mode, random.chance(0.5) ? { gapMs: 2 ** random.between(-2, 6) } : {});
+  }
+
+  /** Returns a write, a read and a write. The second write is ordered after the first one only through the read's keys. */
+  #drawChain(random: Random): Drawn[] {
+    const [first, shared, last] = Array.from({ length: 3 }, () => random.pick(this.#tags));
+    const appends = [first, shared].map((tag) => this.#drawStep(random, true, tag));
+    return [
+      { steps: appends, request: asTransaction(appends) },
+      asMget([shared, last].map((tag) => this.#drawStep(random, false, tag))),
+      asCommand([this.#drawStep(random, true, last)]),
+    ];
   }
 
   *#send(client: string, all: readonly Drawn[], mode: Mode, how: { readonly gapMs?: number }): Program {
@@ -150,9 +168,7 @@ export class OrderModes {
     const steps = Array.from({ length: isSingle ? 1 : 2 }, () => this.#drawStep(random, isWrite));
     if (isSingle) return asCommand(steps);
     if (random.chance(SCRIPT_PROBABILITY)) return { steps, request: drawRequest(random, steps) };
-    const request = asTransaction(steps);
-    if (isWrite || random.chance(0.3)) return { steps, request };
-    return { steps, request: { ...request, how: "MGET", request: [["mget", ...steps.map(({ key }) => key)]] } };
+    return isWrite || random.chance(0.3) ? { steps, request: asTransaction(steps) } : asMget(steps);
   }
 
   #drawStep(random: Random, isAppend: boolean, tag = random.pick(this.#tags)): ListStep {
