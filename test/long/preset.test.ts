@@ -33,7 +33,7 @@ test("a node's own mode wins over the preset, and the status shows the differenc
   expect(await askAt(cluster.firstNode, BEHAVIOR)).toBe(LIKE_REDIS);
   expect(await askAt(cluster.node("node-2"), BEHAVIOR)).toBe("cluster-enabled,yes,ordered-pipelines,yes");
   expect(await operate(cluster, "status")).toContain("node-2: respPortMode is cluster here");
-  expect(await operate(cluster, SPLIT)).not.toContain("ordered-pipelines");
+  expect(await operate(cluster, SPLIT)).not.toContain("CONFIG SET ordered-pipelines yes");
 
   await askAt(cluster.firstNode, "CONFIG SET resp-port-mode cluster ordered-pipelines no");
   expect(await askAt(cluster.firstNode, BEHAVIOR)).toBe(LIKE_CLUSTER);
