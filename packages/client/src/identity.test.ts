@@ -9,6 +9,8 @@ const restricted = (id?: string): Replies => ({
   CLUSTER: NOPERM,
   HELLO: id ? array(bulk("cluster_id"), bulk(id)) : "-ERR syntax\r\n",
 });
+const withoutTopology = (id: string): Replies => ({ ...restricted(id), CLUSTER: "-CLUSTERDOWN no topology\r\n" });
+const named = (id: string): Replies => ({ HELLO: array(bulk("cluster_id"), bulk(id)) });
 const FOREIGN = { CLUSTER: slotsReply([0, 16_383, 1]).replace("id", "xy") };
 type Replies = Record<string, string>;
 
@@ -38,6 +40,7 @@ test.for<[string, string, Replies, Replies]>([
   ["MOVED", "a single Redis", {}, { CLUSTER: "-ERR This instance has cluster support disabled\r\n" }],
   ["MOVED", "a server that hides its slots", {}, restricted()],
   ["MOVED", "another cluster, for a restricted user", restricted("a"), restricted("b")],
+  ["MOVED", "another cluster's node without a topology", named("a"), withoutTopology("b")],
   ["MOVED", "a server that does not restrict the user", restricted(), FOREIGN],
 ])("%s is not followed to %s", async ([kind, , ofSeed, ofAnnounced]) => {
   const { cluster, announced } = await redirecting(kind, ofSeed, ofAnnounced);
@@ -50,6 +53,11 @@ test.for<[string, string, Replies, Replies]>([
 
 test.for(["a", undefined])("a user without CLUSTER SLOTS follows MOVED in a cluster with the id %s", async (id) => {
   const { cluster } = await redirecting("MOVED", restricted(id), restricted(id));
+  expect(await cluster.call(KEY, ["SET", KEY, "v"])).toBe("OK");
+});
+
+test("MOVED is followed to a node of the cluster that cannot give its topology", async () => {
+  const { cluster } = await redirecting("MOVED", named("a"), withoutTopology("a"));
   expect(await cluster.call(KEY, ["SET", KEY, "v"])).toBe("OK");
 });
 

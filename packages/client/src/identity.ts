@@ -21,6 +21,10 @@ const unconfirmed = ({ message }: RespError): string =>
 const isForbidden = (reply: RespValue): reply is RespError =>
   reply instanceof RespError && /^NOPERM|^ERR unknown command/.test(reply.message);
 
+/** A node that cannot give a topology may still lead shards. */
+const lacksTopology = (reply: RespValue): reply is RespError =>
+  reply instanceof RespError && reply.message.startsWith("CLUSTERDOWN");
+
 /** Needs no permission and no quorum. Returns undefined for Redis, and for a release of sherd that lacks the field. */
 async function helloField(ask: Ask, name: "node_id" | "cluster_id", resp = 2): Promise<string | undefined> {
   const reply = await ask(["HELLO", `${resp}`, "WITHPORTS"]);
@@ -93,7 +97,7 @@ export class ClusterIdentity {
   }
 
   async #checkMember(ask: Ask, slots: RespValue): Promise<string | undefined> {
-    if (isForbidden(slots)) return this.#checkWithoutSlots(ask, slots);
+    if (isForbidden(slots) || lacksTopology(slots)) return this.#checkWithoutSlots(ask, slots);
     if (slots instanceof RespError) return unconfirmed(slots);
     // A redirection can come before the first slot map.
     if (this.#ids === undefined) this.learn(await this.#askNamed(CLUSTER_SLOTS));
@@ -105,7 +109,7 @@ export class ClusterIdentity {
     return undefined;
   }
 
-  /** Redis and sherd before 0.6.0 show such a user no id. The only evidence then is that both restrict it alike. */
+  /** Redis and sherd before 0.6.0 show no id. The only evidence then is that both restrict the user alike. */
   async #checkWithoutSlots(ask: Ask, refusal: RespError): Promise<string | undefined> {
     const id = await helloField(ask, "cluster_id", this.#options.resp);
     const expected = await helloField((command) => this.#askNamed(command), "cluster_id");
