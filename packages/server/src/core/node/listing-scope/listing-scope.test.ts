@@ -25,7 +25,7 @@ class Fixture {
   writeError: string | undefined;
   readonly warnings: string[] = [];
   readonly map = { current: firstMap(), isCurrent: true };
-  readonly eligibility = { diskUnhealthy: false };
+  readonly eligibility = { diskFaulty: false, diskUnhealthy: false };
   readonly #replica: { role: Role; serves: boolean } = { role: Role.follower, serves: true };
   scope = this.#open(false);
 
@@ -138,26 +138,45 @@ test("a node names itself instead of a leader that has long been silent, and rem
 
 test("a node gives no topology that it would not cover after a restart", () => {
   const node = new Fixture();
-  node.eligibility.diskUnhealthy = true;
+  node.eligibility.diskFaulty = true;
   expect(node.scope.nameMasters()?.size).toBe(2);
   node.hintAgeMs = Number.POSITIVE_INFINITY;
   expect(node.scope.nameMasters()).toBeUndefined();
-  node.eligibility.diskUnhealthy = false;
+  node.eligibility.diskFaulty = false;
   node.writeError = "no space is left";
   expect(node.scope.nameMasters()).toBeUndefined();
   node.writeError = undefined;
   expect([node.scope.nameMasters()?.size, node.file]).toEqual([2, "8192-16383\n"]);
-  node.eligibility.diskUnhealthy = true;
+  node.eligibility.diskFaulty = true;
   expect(node.scope.nameMasters()?.size).toBe(2);
+});
+
+test("a node whose disk has recovered gives its topology during the backoff", () => {
+  const node = new Fixture();
+  node.eligibility.diskUnhealthy = true;
+  node.hintAgeMs = Number.POSITIVE_INFINITY;
+  expect([node.scope.nameMasters()?.size, node.file]).toEqual([2, "8192-16383\n"]);
+});
+
+test.each([
+  { from: 0, to: 99, group: REMOTE },
+  { from: 8192, to: 8291, group: HOSTED },
+])("a node names itself for a shard without a leader while the slots $from to $to are due to move", (range) => {
+  const node = new Fixture();
+  node.changeMap((map) => ({ ...map, reshard: { target: [range], bytesPerSecond: 1 } }));
+  node.hintAgeMs = Number.POSITIVE_INFINITY;
+  expect(node.scope.nameMasters()?.get(REMOTE)).toBe(SELF);
+  node.restart();
+  expect(node.slots).toEqual([ALL_SLOTS]);
 });
 
 test("the file is written once a stuck or full disk works again", () => {
   const node = new Fixture();
-  node.eligibility.diskUnhealthy = true;
+  Object.assign(node.eligibility, { diskFaulty: true, diskUnhealthy: true });
   node.hintAgeMs = Number.POSITIVE_INFINITY;
   node.scope.nameMasters();
   node.pass(1);
-  node.eligibility.diskUnhealthy = false;
+  Object.assign(node.eligibility, { diskFaulty: false, diskUnhealthy: false });
   node.writeError = "no space is left";
   node.pass(1);
   expect([node.file, node.warnings]).toEqual([undefined, ["former-slots"]]);

@@ -27,7 +27,7 @@ export interface ListingScopeDependencies extends SavedSlotsDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly log: Pick<Log, "last">;
   readonly hints: Pick<LeaderHints, "leaderOf" | "hintAgeMs">;
-  readonly eligibility: Pick<LeaderEligibility, "diskUnhealthy">;
+  readonly eligibility: Pick<LeaderEligibility, "diskFaulty" | "diskUnhealthy">;
 }
 
 /** Slots that a topology may have shown until `atMs`. */
@@ -91,11 +91,10 @@ export class ListingScope {
     const masters = new Map(map.current.shards.map(({ group }) => [group, this.#recentLeaderOf(group) ?? self]));
     const own = [...masters.keys()].filter((group) => masters.get(group) === self);
     for (const group of own) this.#record(group);
-    const hosted = this.#hostedShards();
-    const remote = own.flatMap((group) => (hosted.includes(group) ? [] : (this.#slots.get(group) ?? [])));
+    const remote = this.#withoutHosted(new SlotSet(own.flatMap((group) => this.#slots.get(group) ?? []))).ranges();
     if (this.#saved.includes(remote)) return masters;
     // A write to a stuck disk would block the process.
-    if (!eligibility.diskUnhealthy) this.#saved.replace(this.#slotsToSave());
+    if (!eligibility.diskFaulty) this.#saved.replace(this.#slotsToSave());
     return this.#saved.includes(remote) ? masters : undefined;
   }
 
@@ -221,10 +220,14 @@ export class ListingScope {
 
   #slotsToSave(): SlotSet {
     const slots = this.#recordedSince(this.#horizonMs());
-    const hosted = this.#hostedShards();
     // This node can become the leader of these shards at any moment.
-    for (const group of hosted) slots.add(this.#departed.get(group)?.ranges ?? []);
-    for (const group of hosted) slots.delete(this.#slots.get(group) ?? []);
+    for (const group of this.#hostedShards()) slots.add(this.#departed.get(group)?.ranges ?? []);
+    return this.#withoutHosted(slots);
+  }
+
+  /** Removes the slots that a restarted node covers without the file. */
+  #withoutHosted(slots: SlotSet): SlotSet {
+    for (const group of this.#hostedShards()) slots.delete(this.#slots.get(group) ?? []);
     return slots;
   }
 }
