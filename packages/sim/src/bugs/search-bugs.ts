@@ -259,7 +259,8 @@ const bugs: readonly Omit<Bug, "profile">[] = [
     make: () => oldPagesNotKept,
     timing: slowSearches,
     profileChanges: { share: 0, targeted: {}, members: 0, network: "good", tinyLimits: 0 },
-    breaks: WRONG_RESULT,
+    // A document that was replaced or deleted has lost its pages. One that was changed in place has other ones.
+    breaks: [WRONG_RESULT, { assertion: "every referenced page exists" }],
   },
   {
     name: "expired-fields-match",
