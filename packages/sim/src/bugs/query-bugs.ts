@@ -170,7 +170,8 @@ export const queryBugs: readonly Omit<Bug, "profile">[] = [
     name: "alteration-ignored",
     what: "searches use the old index after FT.ALTER",
     make: alterationIgnored,
-    workloads: ["search-alterations"],
+    workloads: ["search-alterations", "search-busy"],
+    profileChanges: { share: 0, targeted: {}, members: 0 },
     breaks: "a search uses the current definition",
   },
 ];

@@ -258,6 +258,7 @@ const bugs: readonly Omit<Bug, "profile">[] = [
     what: "a search reads the old head row of a changed document, but its current pages",
     make: () => oldPagesNotKept,
     timing: slowSearches,
+    workloads: ["search-busy"],
     profileChanges: { share: 0, targeted: {}, members: 0, network: "good", tinyLimits: 0 },
     // A document that was replaced or deleted has lost its pages. One that was changed in place has other ones.
     breaks: [WRONG_RESULT, { assertion: "every referenced page exists" }],

@@ -13,6 +13,8 @@ export interface Features {
   readonly tagValues: boolean;
   readonly alterations: boolean;
   readonly aliases: boolean;
+  /** All clients run at their highest pace, on few and mostly large documents. Only a run that lists it has this. */
+  readonly isBusy: boolean;
 }
 
 export function drawFeatures(random: Random, workloads: WorkloadNames | undefined): Features {
@@ -26,5 +28,6 @@ export function drawFeatures(random: Random, workloads: WorkloadNames | undefine
     tagValues: has("search-tag-values", 0.3),
     alterations: has("search-alterations", 0.3),
     aliases: has("search-aliases", 0.4),
+    isBusy: workloads?.includes("search-busy") === true,
   };
 }

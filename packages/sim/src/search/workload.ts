@@ -93,23 +93,26 @@ export class SearchWorkload implements Workload {
     const slowdown = this.#isAlone ? 1 : 3;
     const isEvictable = this.#stage.profile.eviction;
     const furtherFields = furtherFieldsOf(this.#features);
-    const searchProbability = random.pick([0.05, 0.3]);
+    const { isBusy } = this.#features;
+    const draw = (choices: readonly number[], ifBusy: number): number => (isBusy ? ifBusy : random.pick(choices));
+    const searchProbability = draw([0.05, 0.3], 0.3);
+    const paddedShare = isBusy ? 0.8 : 0.2;
     const writers = [
-      { name: "w", keys: random.pick([20, 120]) / (isEvictable ? 4 : 1), pipelineMax: 12, thinkMs: 200 },
-      { name: "hot", keys: 4, pipelineMax: 3, thinkMs: random.pick([10, 100]) },
+      { name: "w", keys: draw([20, 120], 20) / (isEvictable ? 4 : 1), pipelineMax: 12, thinkMs: 200 },
+      { name: "hot", keys: 4, pipelineMax: 3, thinkMs: draw([10, 100], 10) },
     ];
     for (const { name, thinkMs, ...habits } of writers) {
-      const writer = new Writer(name, world, this.history, { ...habits, isEvictable, furtherFields });
+      const writer = new Writer(name, world, this.history, { ...habits, isEvictable, furtherFields, paddedShare });
       const search = (): Program<unknown> => this.#search(drawRequest(random, this.#features, false));
       this.#repeat(name, slowdown * thinkMs, function* () {
         yield* writer.next();
         if (random.chance(searchProbability)) yield* search();
       });
     }
-    this.#repeat("searcher", slowdown * random.pick([100, 1_000]), () => this.#searchOrLeave());
+    this.#repeat("searcher", slowdown * draw([100, 1_000], 100), () => this.#searchOrLeave());
     const operate = (): void => this.#repeat("operator", 400, () => this.#operate());
-    world.after(random.pick([0, 2_000]), operate);
-    if (random.chance(0.6)) this.#keepSearchingReplicas(slowdown * 300);
+    world.after(draw([0, 2_000], 0), operate);
+    if (isBusy || random.chance(0.6)) this.#keepSearchingReplicas(slowdown * 300);
   }
 
   #runnerOf(name: string, next: () => Program, hosts?: readonly SimHost[]): ProgramRunner {

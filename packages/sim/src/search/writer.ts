@@ -29,6 +29,8 @@ export interface Habits {
   /** Every document gets a TTL, so that any policy may evict it. */
   readonly isEvictable: boolean;
   readonly furtherFields: readonly FurtherField[];
+  /** The share of the documents that get padding. */
+  readonly paddedShare: number;
 }
 
 /** Returns the span of a request, or undefined if it has been refused. */
@@ -148,7 +150,7 @@ export class Writer {
     const random = this.#random;
     const type = random.pick(["hash", "json"] as const);
     const members: Record<string, unknown> = { v: this.#drawMember(type, "v") };
-    const padding = random.chance(0.2) ? random.pick(PADDING_BYTES) : 0;
+    const padding = random.chance(this.#habits.paddedShare) ? random.pick(PADDING_BYTES) : 0;
     // A hash then has an overflow page, or several leaves.
     const parts = type === "hash" && padding > 1_000 ? 10 : 1;
     for (let part = 0; part < parts && padding > 0; part += 1) members[`p${part}`] = "_".repeat(padding / parts);

@@ -20,6 +20,7 @@ export type WorkloadName =
   | "search-aggregations"
   | "search-aliases"
   | "search-alterations"
+  | "search-busy"
   | "search-further-fields"
   | "search-tag-values"
   // The clients of the RESP port use proxies. Impatient clients need "proxies".
