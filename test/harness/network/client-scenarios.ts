@@ -25,6 +25,8 @@ async function powerOffUnder(
   lab: Lab,
   start: (hosts: readonly string[], label: string) => WritingClient[] | Promise<WritingClient[]>,
 ): Promise<{ lost: string; recovered: Promise<unknown> }> {
+  // Cross-shard requests would draw all leaders to the coordinator's host, and cluster clients would not depend on the lost one.
+  await lab.call("node-1", "CONFIG", "SET", "leaders-follow-traffic", "no");
   const master = await lab.sentinelMaster();
   const others = lab.hostsExcept(master);
   const clients = [
