@@ -183,7 +183,7 @@ test("in any order of detours, failures and changes, every command gets one repl
       const at = position % node.waiting.length;
       const request = node.waiting[at] as Request;
       if (fate < 10 && !node.coordinated.has(request)) node.waiting.splice(at, 1)[0]?.complete(NEEDS_COORDINATOR);
-      else if (fate < 14 && !isWrite(request.spec)) node.postpone(at, 100);
+      else if (fate < 14 && !isWrite(request.spec) && request.postpone !== undefined) node.postpone(at, 100);
       else if (fate < 18) request.retried?.();
       else if (fate < 21) node.waiting.splice(at, 1)[0]?.complete(fate < 20 ? NO_LEADER : err("failed"));
       else node.answer(at);
