@@ -39,7 +39,7 @@ function startCluster(world: World, sabotage: Sabotage): Cluster {
   for (const { clocks } of cluster.hosts) clocks.isExact = true;
   cluster.start();
   // The links fill up midway between two checks of the leaders' placement. A transfer that began at the same moment would
-  // return writes, which are rightly sent again. One that is due at the next check has to wait.
+  // return writes, which are rightly sent again.
   world.runFor(5_000);
   return cluster;
 }
