@@ -26,6 +26,6 @@ test("`docker run IMAGE start` serves, and a new container finds the data", { ti
   ];
   expect(await lab("docker", steps.join("\n"))).toMatch(/kept\s*$/);
   const pack = `DOCKER_BUILDKIT=1 GITHUB_REPOSITORY=Owner/sherd "${ROOT}/.ci/pack-image" "$LAB/packed"
-    docker load --input "$LAB/packed/image.tar"; rm -r "$LAB/packed"`;
+    docker load --input "$LAB"/packed/image-*.tar; rm -r "$LAB/packed"`;
   expect(await lab("docker", pack), "the release's script").toContain("Loaded image: ghcr.io/owner/sherd:");
 });
