@@ -1,4 +1,6 @@
+import { DropReason } from "sherd/core/raft";
 import { BusyNodes } from "sherd/core/replication/leadership";
+import { ReplicaRequests } from "sherd/core/replication/replica";
 import { FullLinks } from "sherd/core/replication/routing";
 import { RESENDS } from "../resends/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -32,5 +34,17 @@ export const resendBugs: readonly Bug[] = withProfile(RESENDS, [
     make: () => patched(BusyNodes, () => ({ onFullLink() {} })),
     situation: "heartbeats wait",
     breaks: "a full link causes no election",
+  },
+  {
+    name: "transfer-returns-writes",
+    what: "a leader returns forwarded writes during a leadership transfer, which then fails",
+    make: () =>
+      patched(ReplicaRequests, ({ onDropped }) => ({
+        onDropped(proposalId, reason) {
+          onDropped.call(this, proposalId, reason === DropReason.transferring ? DropReason.full : reason);
+        },
+      })),
+    situation: "a transfer fails",
+    breaks: NO_RESEND,
   },
 ]);

@@ -19,6 +19,7 @@ export const SITUATIONS = [
   "replies wait",
   "cross-shard writes wait",
   "heartbeats wait",
+  "a transfer fails",
 ] as const;
 
 /** With so few values, each takes longer to cross a link than the timer that resends. */
@@ -26,6 +27,7 @@ const CLIENTS = 6;
 /** With half the values, the links are so slow that the smallest send window takes longer than an election timeout. */
 const clientsIn = (situation: (typeof SITUATIONS)[number]): number =>
   situation === "heartbeats wait" ? CLIENTS / 2 : CLIENTS;
+const SHARD = groupId(1);
 const VALUE_BYTES = 900 * KIB;
 const NO_RESEND = "nothing is resent over a connection that still has it";
 const KEEPS_LEADERS = "a full link causes no election";
@@ -38,9 +40,7 @@ function startCluster(world: World, sabotage: Sabotage): Cluster {
   const { cluster } = new Harness(world, { shards: 2, sabotage, sizes });
   for (const { clocks } of cluster.hosts) clocks.isExact = true;
   cluster.start();
-  // The links fill up midway between two checks of the leaders' placement. A transfer that began at the same moment would
-  // return writes, which are rightly sent again.
-  world.runFor(5_000);
+  world.runFor(6_000);
   return cluster;
 }
 
@@ -65,6 +65,18 @@ function runAll(world: World, host: SimHost, commands: readonly Argv[], afterEve
   if (left > 0) throw new Violation(NO_ERROR, `${left} requests have no reply`);
 }
 
+/** Starts a leadership transfer if a value is in the log, which the successor cannot get in time. Returns true if so. */
+function transferToLaggard(hosts: readonly SimHost[], successor: SimHost): boolean {
+  const leader = hosts.find(({ node }) => node?.replicaOf(SHARD)?.leads === true);
+  const [from, to] = [leader?.node?.replicaOf(SHARD), successor.node?.replicaOf(SHARD)];
+  if (from === undefined || to === undefined || from.requests.proposals.inLogBytes < VALUE_BYTES) return false;
+  leader?.process?.run(() => {
+    leader.node?.raft.transferLeader(SHARD, to.id);
+    leader.node?.requestIteration();
+  });
+  return true;
+}
+
 /** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
 export function playResends(world: World, options: DriverOptions): number {
   const situation = namedSituation(options, SITUATIONS, String) ?? situationOf(world, SITUATIONS);
@@ -73,7 +85,7 @@ export function playResends(world: World, options: DriverOptions): number {
   // The hash tag "b" is in the first shard, and "a" in the second.
   const keys = Array.from({ length: clientsIn(situation) }, (_, at) => `{b}${at}`);
   const random = world.random.stream(RESENDS);
-  const entry = random.pick(hosts.filter(({ node }) => node?.replicaOf(groupId(1))?.leads !== true));
+  const entry = random.pick(hosts.filter(({ node }) => node?.replicaOf(SHARD)?.leads !== true));
   let commands: Argv[] = keys.map((key) => ["set", key, valueFor(key)]);
   if (situation === "replies wait") {
     runAll(world, entry, commands);
@@ -91,8 +103,10 @@ export function playResends(world: World, options: DriverOptions): number {
   world.trace.event(`fault: ${situation} (${entry.name})`);
   world.coverage.count(`fault: ${situation}`);
   let campaigner: SimHost | undefined;
+  let isTransferDue = situation === "a transfer fails";
   const startMs = world.nowMs;
   runAll(world, entry, commands, () => {
+    if (isTransferDue) isTransferDue = !transferToLaggard(hosts, entry);
     campaigner ??= hosts.find(({ node }) =>
       [...(node?.replicas() ?? [])].some(({ role }) => role === Role.preCandidate),
     );
@@ -101,6 +115,7 @@ export function playResends(world: World, options: DriverOptions): number {
   if (campaigner !== undefined) throw new Violation(KEEPS_LEADERS, `${campaigner.name} has begun to campaign`);
   if (Object.values(counter.resent).some((count) => count > 0))
     throw new Violation(NO_RESEND, JSON.stringify(counter.resent));
+  assert(!isTransferDue, "the transfer has started");
   assert(world.nowMs - startMs > REQUEST_MS_MAX && counter.compared > 0, "the values have waited for a link");
   return commands.length;
 }

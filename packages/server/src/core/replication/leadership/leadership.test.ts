@@ -118,7 +118,6 @@ interface Work {
   readonly sendsSnapshot?: true;
   readonly needsThisLeader?: true;
   readonly isStaging?: true;
-  readonly commitsSlowly?: true;
   readonly isExportingSlots?: true;
   readonly isCoordinator?: true;
   readonly isResharding?: true;
@@ -129,9 +128,6 @@ test.each<[string, Work, boolean]>([
   ["sends a snapshot", { sendsSnapshot: true }, false],
   ["has a peer that catches up after its copy", { needsThisLeader: true }, false],
   ["stages a large write", { isStaging: true }, false],
-  ["commits slowly", { commitsSlowly: true }, false],
-  ["commits slowly because of its disk", { commitsSlowly: true, diskUnhealthy: true }, true],
-  ["commits slowly because of its links", { commitsSlowly: true, linksUnhealthy: true }, true],
   ["is the source of a move", { isResharding: true, isExportingSlots: true }, false],
   ["has a peer that catches up", { hasFollower: true }, false],
   ["has such a peer, but poor links", { hasFollower: true, linksUnhealthy: true }, true],

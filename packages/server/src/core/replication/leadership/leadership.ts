@@ -243,8 +243,6 @@ export class Leadership {
     if (!replica.leads || eligibility.electionsAreSlow) return;
     if (this.#lacksIndexes(replica) && this.#giveWayForIndexes(replica)) return;
     if (!eligibility.linksUnhealthy && this.#hasLongWork(replica)) return;
-    // The successor could not catch up before the transfer is given up. Its refused writes would only be sent again.
-    if (!eligibility.isIneligible && replica.requests.commitsSlowly) return;
     // A copy can make the links of any sender look slow or unstable, and would then restart at one after the other.
     if (replica.transfers.outgoing.isAdvancing && eligibility.peersWithMoreLinks.length === 0) return;
     if (!this.#transfer(replica, eligibility.isIneligible ? "ineligible" : "eligible", onlyTo)) return;

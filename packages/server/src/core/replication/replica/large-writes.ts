@@ -54,7 +54,7 @@ export class LargeWrites {
   /** The progress of the write whose final entry was proposed last, in case the Raft core drops that entry. */
   #finalAttempt: Attempt | undefined;
   #attempts = 0;
-  /** A part that the Raft core had no room for. */
+  /** A part that the Raft core has dropped. */
   #dropped: Proposal | undefined;
   /** The proposals that are in the log and not applied yet. */
   inFlight = 0;
@@ -113,7 +113,7 @@ export class LargeWrites {
   }
 
   /**
-   * The Raft core was full and has dropped this proposal. Returns true if it belongs to a large write that is still
+   * The Raft core has dropped this proposal for now. Returns true if it belongs to a large write that is still
    * wanted. `next` then continues with the same part or final entry. Starting the write again could go on for ever,
    * because its own parts may be what fills the Raft core.
    */

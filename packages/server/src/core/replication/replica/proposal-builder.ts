@@ -257,6 +257,13 @@ export class ProposalBuilder {
     return proposal;
   }
 
+  /** Undoes the last `takeFirst`. */
+  putBack(proposal: Proposal): void {
+    this.#finished.unshift(proposal);
+    this.#finishedBytes += proposal.bytes;
+    this.#finishedCommands += proposal.requests.length;
+  }
+
   /**
    * Removes and returns each proposal whose oldest request arrived before `arrivedBeforeMs`. The proposal's newer
    * requests are removed with it. These proposals are never logged, so their timestamp does not matter.

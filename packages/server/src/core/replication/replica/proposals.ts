@@ -28,11 +28,11 @@ const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = noEffectError(
  * which goes through these steps:
  * 1. `ProposalBuilder` collects the writes. A write that is too large for one entry goes to `LargeWrites` instead.
  * 2. `next` returns the proposal's entry, which the caller submits to the Raft core.
- * 3. The Raft core appends it to the log (`accepted`), or does not (`dropped`).
+ * 3. The Raft core appends it to the log (`accepted`), or does not (`dropped` or `putBack`).
  * 4. `matchCommitted` finds that the proposal was committed, or that another leader has replaced it.
  * 5. The entry is applied, and the writes get their replies.
  *
- * The writes of a dropped or replaced proposal had no effect, so they are routed again.
+ * The writes of a dropped or replaced proposal had no effect, so they are proposed or routed again.
  *
  * The *cost* of a write is an estimate of the bytes that a replica must load or copy to apply it (`estimatedCostOf`).
  * For example, a short APPEND may have to load a long value. The cost is limited per entry, and for all unapplied
@@ -177,6 +177,13 @@ export class Proposals {
     if (!keepsLargeWrites) return proposal.withdraw().concat(this.takeUnproposed());
     const withdrawn = this.#largeWrites.retry(proposal) ? [] : proposal.withdraw();
     return withdrawn.concat(this.#takeFromBuilder());
+  }
+
+  /** The Raft core has dropped the proposal, and its writes stay here as the first that wait. The replica must lead. */
+  putBack(proposalId: number): void {
+    const proposal = this.#takeSubmitted(proposalId);
+    if (proposal.largeWrite !== undefined) this.#largeWrites.retry(proposal);
+    else if (!proposal.isCompleted) this.#builder.putBack(proposal);
   }
 
   #takeSubmitted(proposalId: number): Proposal {

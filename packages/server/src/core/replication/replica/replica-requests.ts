@@ -2,7 +2,6 @@ import { coverageProbe, type Index, META_GROUP, type Term } from "../../base/ind
 import { noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { ApplyRate } from "./apply-rate.ts";
-import { CommitDelay } from "./commit-delay.ts";
 import { confirmsLeader } from "./confirmation.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import type { Clocks } from "./proposal-builder.ts";
@@ -34,7 +33,6 @@ const READ_TIMEOUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be 
 export class ReplicaRequests {
   readonly proposals: Proposals;
   readonly applyRate: ApplyRate = new ApplyRate();
-  readonly #commitDelay: CommitDelay = new CommitDelay();
   readonly #node: NodeServices;
   readonly #clocks: Clocks;
   readonly #replica: ReplicaView;
@@ -42,11 +40,8 @@ export class ReplicaRequests {
   readonly #readQueue: ReadIndexQueue = new ReadIndexQueue();
   readonly #readServer: ReadServer;
   readonly #lease: ReadLease;
-  /**
-   * Nothing is proposed before the next tick. It is set when the Raft core drops a proposal because it has reached its
-   * limit of uncommitted bytes, or because it is transferring leadership.
-   */
-  #isPausedUntilTick = false;
+  /** Why the Raft core has dropped a proposal, if nothing is proposed before the next tick. */
+  #pause: "full" | "transferring" | undefined;
   /** Writes were last held back by `Store.writeAllowanceBytes`, which grows with time and after a flush. */
   isThrottled = false;
   /** For how many ticks writes have been waiting without any proposal. */
@@ -78,7 +73,7 @@ export class ReplicaRequests {
   get canSubmit(): boolean {
     return (
       this.#replica.leads &&
-      !this.#isPausedUntilTick &&
+      this.#pause !== "full" &&
       this.proposals.commands < REPLICA_PENDING_COMMANDS_MAX &&
       this.proposals.bytes < REPLICA_PENDING_BYTES_MAX &&
       this.hasRoomForReads
@@ -98,11 +93,6 @@ export class ReplicaRequests {
   /** Whether a large write is waiting to be proposed, or some of its entries have not been applied. */
   get isStaging(): boolean {
     return this.proposals.isStaging;
-  }
-
-  /** Whether entries take longer than an election timeout to commit, for example because the links are full. */
-  get commitsSlowly(): boolean {
-    return this.#commitDelay.exceedsElectionTimeout;
   }
 
   /** Whether the replica is sending the rows of slots that move to another shard, or did so within the last minute. */
@@ -193,7 +183,7 @@ export class ReplicaRequests {
   #mayPropose(): boolean {
     const { store } = this.#node;
     const hasRoom = !store.full && this.#replica.indexes?.slowsWrites !== true;
-    const isReady = !this.#isPausedUntilTick && hasRoom && this.proposals.canPropose(this.#replica.term);
+    const isReady = this.#pause === undefined && hasRoom && this.proposals.canPropose(this.#replica.term);
     const isOverdue = this.#waitedTicks >= THROTTLED_TICKS_MAX && this.proposals.inLogCount === 0;
     this.isThrottled = isReady && !isOverdue && this.proposals.inLogBytes >= store.writeAllowanceBytes;
     return isReady && !this.isThrottled;
@@ -209,15 +199,26 @@ export class ReplicaRequests {
   onProposed(proposalId: number, term: Term, index: Index): void {
     this.proposals.accepted(proposalId, term, index);
     this.applyRate.onProposed(index, this.#node.env);
-    this.#commitDelay.onProposed(index);
     if (this.#replica.leads && this.#mayPropose()) this.#propose();
   }
 
   onDropped(proposalId: number, reason: DropReason): void {
-    if (reason === DropReason.full) coverageProbe("replica: proposal refused at capacity");
-    if (reason === DropReason.full || reason === DropReason.transferring) this.#isPausedUntilTick = true;
+    if (reason === DropReason.transferring && this.#replica.leads) return this.#holdDuringTransfer(proposalId);
+    if (reason === DropReason.full) {
+      coverageProbe("replica: proposal refused at capacity");
+      this.#pause = "full";
+    }
     const keepsLargeWrites = reason === DropReason.full && this.#replica.leads;
     this.#node.reroute(this.#replica.group, this.proposals.dropped(proposalId, keepsLargeWrites));
+  }
+
+  /**
+   * Writes wait here until a leadership transfer has ended, because it may fail. A forwarded write that was returned
+   * would then cross the link again, and a full link is a likely reason for the failure.
+   */
+  #holdDuringTransfer(proposalId: number): void {
+    this.#pause = "transferring";
+    this.proposals.putBack(proposalId);
   }
 
   onReadReady(context: number, index: Index): void {
@@ -283,13 +284,12 @@ export class ReplicaRequests {
    * that tick.
    */
   resume(): void {
-    this.#isPausedUntilTick = false;
+    this.#pause = undefined;
   }
 
   /** Fails the requests that have waited too long. */
   tick(nowMs: number, arrivedBeforeMs: number): void {
     this.#readServer.tick(nowMs, arrivedBeforeMs);
-    this.#commitDelay.tick(this.#replica.committed, this.leads);
     this.proposals.expire(arrivedBeforeMs, this.leads ? this.#replica.term : undefined);
     this.#waitedTicks = this.proposals.empty ? 0 : this.#waitedTicks + 1;
     for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);

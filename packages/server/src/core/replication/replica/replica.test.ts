@@ -411,10 +411,35 @@ describe("a full Raft core", () => {
   });
 });
 
+describe("during a leadership transfer, writes wait at the leader", () => {
+  function transferring(): World {
+    const world = new World();
+    world.write("0");
+    world.drops(DropReason.transferring);
+    world.write("1");
+    expect([world.waiting, world.asked]).toEqual([[], []]);
+    return world;
+  }
+
+  test("and are proposed in order if the transfer fails", () => {
+    const world = transferring();
+    world.tick();
+    while (world.asked.length > 0) world.takes();
+    expect(world.log).toEqual(["0", "1"]);
+  });
+
+  test("and go to the successor in order if the transfer succeeds", () => {
+    const world = transferring();
+    world.replica.onRole(Role.follower, replicaId(2), term(3));
+    world.forward();
+    expect(world.forwarded).toEqual(["0", "1"]);
+  });
+});
+
 test("a queued write does not overtake one that the Raft core drops after reporting a new leader", () => {
   const world = new World();
   world.write("0");
-  world.drops(DropReason.transferring);
+  world.drops(DropReason.full);
   world.write("1", { bytes: REPLICA_PENDING_BYTES_MAX });
   world.write("2");
   world.tick();
