@@ -16,13 +16,18 @@ const text = (x: number, y: number, content: string, size = 13): string =>
   `<text x="${Math.round(x)}" y="${y}" font-size="${size}" text-anchor="middle">${content}</text>`;
 
 const isHostBound = (cell: Cell): boolean => bottleneckOf(cell) === "host";
+const MARKS: readonly (readonly [mark: string, appliesTo: (cell: Cell) => boolean, text: string])[] = [
+  ["†", isHostBound, "The host was the bottleneck."],
+  ["§", (cell) => !cell.isLevel, "The rate was still rising."],
+];
+const marksOf = (cell: Cell): string => MARKS.map(([mark, appliesTo]) => (appliesTo(cell) ? mark : "")).join("");
 
 function barOf(cell: Cell, left: number, width: number, rateMax: number): string[] {
   const height = Math.ceil((BAR_HEIGHT_MAX * cell.perSecond) / rateMax);
   const [middle, top] = [left + width / 2, BASELINE - height];
   return [
     `<rect class="bar" x="${Math.round(left + BAR_GAP / 2)}" y="${top}" width="${Math.round(width - BAR_GAP)}" height="${height}"/>`,
-    text(middle, top - 5, `${figure(cell.perSecond)}${isHostBound(cell) ? "†" : ""}`, 12),
+    text(middle, top - 5, `${figure(cell.perSecond)}${marksOf(cell)}`, 12),
     text(middle, BASELINE + LINE_HEIGHT, `${cell.nodes}`, 12),
   ];
 }
@@ -46,14 +51,14 @@ export function chartOf(results: Results): string {
     all[0] === undefined
       ? "No results are stored."
       : `Each node's main thread is limited to ${all[0].share} of a core.`;
-  const note = all.some(isHostBound) ? " † The host was the bottleneck." : "";
+  const notes = MARKS.flatMap(([mark, appliesTo, note]) => (all.some(appliesTo) ? `${mark} ${note}` : []));
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" font-family="Helvetica, Arial, sans-serif">`,
     `<title>${title}</title>`,
     `<style>${STYLE}</style>`,
     `<rect class="card" x="0.5" y="0.5" width="${WIDTH - 1}" height="${HEIGHT - 1}" rx="6"/>`,
     text(WIDTH / 2, 24, title, 15),
-    text(WIDTH / 2, 42, method + note, 12),
+    text(WIDTH / 2, 42, [method, ...notes].join(" "), 12),
     ...groups,
     "</svg>\n",
   ].join("\n");

@@ -29,16 +29,17 @@ test("the table and the chart show the rates by size, and mark those that the no
   const pages = pagesOf({
     scale: Object.fromEntries([
       cell("sessions-cluster", 12, 4_000, { hostBusy: 0.95 }),
-      cell("sessions-cluster", 3, 1_000),
+      cell("sessions-cluster", 3, 1_000, { isLevel: false }),
       cell("limiter-cluster", 3, 9_000, { nodesBusy: [0.5], isLevel: false }),
     ]),
   });
   const [page, chart = ""] = [pages.get("docs/run/performance.md"), pages.get("docs/run/scale.svg")];
-  expect(page).toContain("| sessions | cluster client | 1,000/s | 4,000/s † | 4.0 |");
+  expect(page).toContain("| sessions | cluster client | 1,000/s § | 4,000/s † | 4.0 |");
   expect(page).toContain("| rate limiter | cluster client | 9,000/s ‡ § | | |");
   expect(page).toContain("† The host");
   expect(chart.match(/(?<="bar".*height=")\d+/g)).toEqual(["31", "124"]);
   expect(chart).toContain(">4,000†<");
+  expect(chart).toMatch(/§ The rate was still rising.*>1,000§</s);
 });
 
 test("concurrent increments may return in any order, but none may be lost or doubled", () => {
