@@ -116,6 +116,7 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     workloads: ["transactions"],
     commandNames: ["rpush", "copy"],
+    profileChanges: { faults: ["transfer leader"], share: 1, network: "good", everyMs: [50, 200], targeted: {} },
     startsNew: true,
     breaks: "every page belongs to exactly one value",
   },
@@ -200,6 +201,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
+    profileChanges: { faults: ["answers lost"], share: 1, network: "good", everyMs: [50, 200], targeted: {} },
     breaks: "strict serializability",
   },
   {
