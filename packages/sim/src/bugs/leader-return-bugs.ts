@@ -13,7 +13,7 @@ export const leaderReturnBugs: readonly Bug[] = withProfile(LEADER_RETURN, [
   {
     name: "lagging-node-invites",
     what: "a restarted node invites leaderships before it has applied its entries",
-    make: () => patched(LeaderReturn, () => ({ keepsUp: () => true })),
+    make: () => patched(LeaderReturn, () => ({ lags: () => false })),
     breaks: "a restarted node leads only once it keeps up",
   },
   {

@@ -10,14 +10,15 @@ const [RESTARTED, PEER] = ["1", "2"].map((digit) => nodeId(digit.repeat(40))) as
 interface Case {
   readonly shards?: number;
   readonly level?: number;
-  readonly lags?: true;
+  /** How many of the shards lag, from the first one on. */
+  readonly lags?: number;
   readonly hasClients?: NodeId;
   readonly isPeerLeaving?: true;
   readonly losesNoticesFromMs?: number;
 }
 
 /** The peer leads all groups. Returns the times of its transfers, and the time of the last notice. */
-function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeaving, losesNoticesFromMs }: Case) {
+function play({ shards = 3, level = LEVEL_NEWEST, lags = 0, hasClients, isPeerLeaving, losesNoticesFromMs }: Case) {
   const groups = Array.from({ length: shards }, (_, at) => groupId(at + 1));
   const members = [RESTARTED, PEER].map((node, at) => ({ node, replica: at + 1 }));
   if (hasClients === RESTARTED) members.reverse();
@@ -69,7 +70,7 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeavin
     ...own,
     links: { isUp: () => true, send },
     upgrade: { levels: { inForce: level } },
-    catchUp: { isCaughtUp: () => true, entriesBehind: () => (lags ? 1 : 0) },
+    catchUp: { isCaughtUp: () => true, entriesBehind: ({ group }: { group: number }) => (group <= lags ? 1 : 0) },
   } as unknown as LeaderReturnDependencies);
   for (; nowMs < 70_000; nowMs += TICK_MS) {
     leaderReturn.tick(nowMs);
@@ -81,8 +82,12 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeavin
 test.each<[string, Case, number[]]>([
   ["preferred leaderships return one at a time", {}, [0, 550, 1_100]],
   ["the node's clients attract leaderships one at a time", { hasClients: RESTARTED }, [0, 550, 1_100]],
-  ["lag delays the return for a limited time", { lags: true }, [20_000, 20_550, 21_100]],
-  ["a drain does not wait for invitations", { lags: true, isPeerLeaving: true }, [0, 0, 0]],
+  [
+    "a lagging replica delays the others for a limited time, and itself for longer",
+    { lags: 1 },
+    [20_000, 20_550, 60_000],
+  ],
+  ["a drain does not wait for invitations", { lags: 3, isPeerLeaving: true }, [0, 0, 0]],
   ["notices expire", { losesNoticesFromMs: 1 }, [0, 6_000, 6_000]],
 ])("%s", (_name, given, transfersMs) => {
   expect(play(given).transfersMs).toEqual(transfersMs);

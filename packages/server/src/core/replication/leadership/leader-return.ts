@@ -11,7 +11,7 @@ import type { Traffic } from "./traffic.ts";
 
 /** The return lasts long enough to see which groups the node's clients use. */
 const RETURN_MS_MIN = 3_000;
-/** After this time, lag no longer delays the turns, because one slow replica must not keep all leaders away. */
+/** After this time, a replica's lag delays only its own turn, because it must not keep all leaders away. */
 const LAG_WAIT_MS_MAX = 20_000;
 /** After this time, the node accepts all leaderships, whatever has happened. */
 const RETURN_MS_MAX = 60_000;
@@ -83,11 +83,16 @@ export class LeaderReturn {
   }
 
   /** Whether every replica that has a leader applies its entries in time. */
-  keepsUp(): boolean {
-    const { replicas, catchUp } = this.#deps;
-    return [...replicas.values()]
+  #keepsUp(): boolean {
+    return [...this.#deps.replicas.values()]
       .filter(({ serves, leader }) => serves && leader !== NO_REPLICA)
-      .every((replica) => catchUp.isCaughtUp(replica) && catchUp.entriesBehind(replica) === 0);
+      .every((replica) => !this.lags(replica));
+  }
+
+  /** Whether the replica has a backlog. As a leader, it would have to apply that before it could answer. */
+  lags(replica: Replica): boolean {
+    const { catchUp } = this.#deps;
+    return !catchUp.isCaughtUp(replica) || catchUp.entriesBehind(replica) > 0;
   }
 
   #notify(node: NodeId): void {
@@ -109,8 +114,8 @@ export class LeaderReturn {
     const { replicas, eligibility } = this.#deps;
     const awaited = [...replicas.values()].filter((replica) => this.#awaits(replica));
     this.#isOver = awaited.length === 0 && elapsedMs >= RETURN_MS_MIN;
-    if (eligibility.isIneligible || (elapsedMs < LAG_WAIT_MS_MAX && !this.keepsUp())) return;
-    const next = this.#choose(awaited);
+    if (eligibility.isIneligible || (elapsedMs < LAG_WAIT_MS_MAX && !this.#keepsUp())) return;
+    const next = this.#choose(awaited.filter((replica) => !this.lags(replica)));
     if (next === undefined) return;
     this.#turn = { replica: next.replica, leader: next.leader, endMs: nowMs + TURN_MS_MAX };
     this.#turnsTaken.set(next.replica.group, this.#turnsOf(next.replica) + 1);
