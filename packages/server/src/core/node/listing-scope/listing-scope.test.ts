@@ -93,6 +93,15 @@ test("a leadership counts for as long as a topology is valid after its end, and 
   expect([node.slots, node.file]).toEqual([[], undefined]);
 });
 
+test("a follower that becomes a leader also covers the other shards of its predecessor", () => {
+  const node = new Fixture();
+  for (const group of [HOSTED, REMOTE]) node.scope.onLeaderChange(group);
+  node.leadFor(0);
+  expect(node.slots).toEqual([ALL_SLOTS]);
+  node.pass(RETENTION_MS + 1);
+  expect(node.slots).toEqual([]);
+});
+
 test("a running scan keeps its slots, but a new command does not get them", () => {
   const node = new Fixture();
   node.leadFor(0);

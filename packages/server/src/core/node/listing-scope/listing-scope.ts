@@ -5,6 +5,7 @@ import type { LeaderEligibility, LeaderHints } from "../../replication/leadershi
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
+import { Promotions } from "./promotions.ts";
 import { SavedSlots, type SavedSlotsDependencies } from "./saved-slots.ts";
 
 const MINUTE_MS = 60_000;
@@ -56,7 +57,8 @@ function slotsByShard(map: ClusterMap): Map<GroupId, SlotRange[]> {
 export class ListingScope {
   readonly #deps: ListingScopeDependencies;
   readonly #saved: SavedSlots;
-  /** The last time at which this node led each shard, or named itself as its master. */
+  readonly #promotions: Promotions = new Promotions();
+  /** The last time at which this node led each shard, named itself as its master, or inherited it (see `Promotions`). */
   readonly #ledMs: Map<GroupId, number> = new Map();
   #slots: ReadonlyMap<GroupId, readonly SlotRange[]>;
   /** The slots that have left each shard. They expire together, which limits the records to one per shard. */
@@ -112,7 +114,12 @@ export class ListingScope {
   }
 
   onLeaderChange(group: GroupId): void {
+    const { self, env, hints } = this.#deps;
     if (this.#leads(group)) this.#record(group);
+    const leader = hints.leaderOf(group)?.node;
+    if (leader === undefined || !this.#slots.has(group)) return;
+    if (!this.#promotions.onLeader(group, leader, env.monotonicMs())) return;
+    for (const shard of this.#promotions.inheritedBy(self)) this.#record(shard);
   }
 
   /** Call this with each newer map before it is saved, because a restarted node knows only that map's replicas. */
@@ -161,6 +168,7 @@ export class ListingScope {
       else if (atMs < horizonMs) this.#ledMs.delete(group);
     }
     for (const [group, { atMs }] of this.#departed) if (atMs < horizonMs) this.#departed.delete(group);
+    this.#promotions.forget(horizonMs, this.#slots);
     if (!this.#deps.eligibility.diskUnhealthy) this.#saved.replace(this.#slotsToSave());
   }
 
