@@ -104,6 +104,18 @@ test("a new cluster raises its level once all nodes are known to be new, and the
   for (const { saved } of [a, b, c]) expect(saved).toEqual([{ ...NEW_DIRECTORY, minPeerLevel: LEVEL_NEWEST }]);
 });
 
+test("a shard that could have a coordinator keeps its level until it has one, but the meta group does not", () => {
+  const sides = ["a", "b", "c"].map((name) => new Side(name, NEW_DIRECTORY));
+  const [leader] = sides as [Side];
+  for (const { stateMachine } of leader.replicas) stateMachine.level = LEVEL_3;
+  talk(...sides);
+  expect(leader.raised).toHaveLength(1);
+  leader.raised.pop()?.complete({ type: "simple", text: "OK" });
+  leader.replicas[0]!.stateMachine.level = LEVEL_NEWEST;
+  talk(...sides);
+  expect(leader.raised).toEqual([]);
+});
+
 test("a new cluster does not wait for a node that has missed the bootstrap", () => {
   const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_DIRECTORY, deadNodes: [idOf("c")] })) as [Side, Side];
   a.nowMs = 10_000;

@@ -139,9 +139,11 @@ export class Upgrade {
   }
 
   /** No other group may overtake the coordinator's. Only its leader counts, because a follower may apply sooner. */
-  #highestLevelFor(group: GroupId): Level {
+  #highestLevelFor({ group, stateMachine: { level } }: Replica): Level {
     const { coordinator } = this.#deps.map.current;
-    if (coordinator === undefined || coordinator === group) return this.#directory.newest;
+    if (group === (coordinator ?? META_GROUP)) return this.#directory.newest;
+    // The coordinator's group may be being created at this shard's present level (see `CoordinatorSetup`).
+    if (coordinator === undefined) return rulesAt(level).hasCoordinator ? level : this.#directory.newest;
     const local = this.#deps.replicas.get(coordinator);
     return local?.leads === true ? local.stateMachine.level : this.#reportedLevelOf(coordinator);
   }
@@ -265,7 +267,7 @@ export class Upgrade {
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads || replica.stateMachine.level >= directory.newest) continue;
       agreed ??= Math.max(this.#agreedLevel(), inForce);
-      const level = Math.min(agreed, this.#highestLevelFor(replica.group));
+      const level = Math.min(agreed, this.#highestLevelFor(replica));
       if (replica.stateMachine.level < level) this.#raise(replica, level);
     }
   }
