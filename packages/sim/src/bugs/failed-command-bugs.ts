@@ -46,6 +46,7 @@ export const failedCommandBugs: readonly Bug[] = withProfile(FAILED_COMMANDS, [
     name: "two-phase-step-skipped",
     what: "an operator can skip a step of two-phase commit",
     make: () => patched(StoppedReplicas, () => ({ obstacleToSkip: () => undefined })),
+    situation: "a step of two-phase commit fails",
     breaks: "only commands of clients are skipped",
   },
 ]);

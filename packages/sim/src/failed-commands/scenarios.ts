@@ -213,11 +213,15 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
     const finish = Reflect.get(prototype, "finish");
     const countPrepared = (): number =>
       run.hosts.filter((host) => run.replicaAt(host)?.stateMachine.lockingBatch?.prepared).length;
+    // A restarted node applies earlier steps again, and must not stop at one of those.
+    let failing: number | undefined;
     prototype.finish = function (message, version) {
       const before = countPrepared();
       const reply = finish.call(this, message, version);
       // The count changes only if the replica belongs to the faulty shard.
-      if (countPrepared() < before) throw new PlantedException("planted mistake");
+      if (countPrepared() === before) return reply;
+      failing ??= version;
+      if (version === failing) throw new PlantedException("planted mistake");
       return reply;
     };
     let lsn: Lsn;
