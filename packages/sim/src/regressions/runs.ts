@@ -10,6 +10,8 @@ import {
   loseNodeMessages,
   loseShardMessages,
   moveSlotWithoutItsSession,
+  repeatForwardedWrites,
+  searchDuringWrites,
 } from "./scripts.ts";
 import {
   crashAfterInstall,
@@ -149,6 +151,18 @@ export const regressions: readonly Regression[] = [
     what: "a slot moves to a shard that has a client's session, from one in which it may have expired",
     run: { script: moveSlotWithoutItsSession },
     reaches: [probe("client session: unknown for a moved slot")],
+  },
+  {
+    name: "forwarded-write-repeated",
+    what: "a forwarded write arrives again after its reply was acknowledged",
+    run: { script: repeatForwardedWrites },
+    reaches: [probe("session: duplicate of an acknowledged command")],
+  },
+  {
+    name: "search-during-writes",
+    what: "a search pauses the writes that keep it from getting a view",
+    run: { script: searchDuringWrites },
+    reaches: [probe("index: applying paused for a view")],
   },
   {
     name: "command-skipped",

@@ -1,5 +1,8 @@
 // Scripted scenarios for the cases that drawn runs rarely reach. The seed decides only latencies and elections.
 
+import { assert } from "sherd/core/base";
+import { ADMISSION_LIMITS } from "sherd/core/execution/admission";
+import { Task } from "sherd/core/execution/indexing";
 import { CLIENT_SESSION_LIMITS, RECORD_PUBLISH } from "sherd/core/execution/state-machine";
 import { decodeMessage, MessageTag, type PeerMessage } from "sherd/core/replication/messages";
 import { SLOW_FLUSH_MS } from "../bugs/index.ts";
@@ -17,6 +20,8 @@ const MISSED_WRITES = 40;
 const SESSION_IDLE_MS = 10_000;
 /** A shard's leader keeps the messages of scripts for a shorter time. */
 const MESSAGES_LOST_MS = 15_000;
+const INDEXING_DELAY_MS = 10;
+const WRITES_BESIDE_SEARCH_MAX = 500;
 
 class Client {
   readonly replies: Seen[] = [];
@@ -36,8 +41,12 @@ class Client {
     });
   }
 
-  ask(command: Argv): Seen {
+  send(command: Argv): void {
     this.#connection?.send(encode(command));
+  }
+
+  ask(command: Argv): Seen {
+    this.send(command);
     this.#scenario.waitUntil("a request gets a reply", () => this.replies.length > 0, PATIENCE);
     return this.replies.shift() as Seen;
   }
@@ -121,6 +130,48 @@ export const moveSlotWithoutItsSession: Script = (world) => {
   client.expect(once("3", "a"), new Failure("SESSIONUNKNOWN")).expect(["get", "a"], null);
   client.expect(once("4", "b"), 2);
   scenario.checkReplicas();
+};
+
+/** All requests that a follower has forwarded arrive again, after it has acknowledged their replies. */
+export const repeatForwardedWrites: Script = (world) => {
+  const repeats: (() => void)[] = [];
+  const sabotage: Sabotage = {
+    links: (links, { process }) => ({
+      ...links,
+      send(to, bytes, ...options) {
+        const copy = bytes.slice();
+        if (decodeMessage(copy).tag === MessageTag.forward) repeats.push(() => process.run(() => links.send(to, copy)));
+        links.send(to, bytes, ...options);
+      },
+    }),
+  };
+  const scenario = start(world, { sabotage });
+  repeats.length = 0;
+  const client = new Client(scenario, followerOf(scenario));
+  for (const count of [1, 2, 3]) client.expect(["incr", "key"], count);
+  for (const repeat of repeats) repeat();
+  client.expect(["incr", "key"], 4);
+  scenario.checkReplicas();
+};
+
+/** Indexing is so slow that each of its rounds leaves new marks. A search must still get its view. */
+export const searchDuringWrites: Script = (world) => {
+  const scenario = start(world, { sizes: { admission: { ...ADMISSION_LIMITS, sliceBytes: KIB } } });
+  const { node, process } = scenario.leader();
+  const [writer, searcher] = [new Client(scenario, scenario.leader()), new Client(scenario, scenario.leader())];
+  writer.expect(["ft.create", "i", "schema", "t", "tag", "n", "numeric"], "OK").expect(["ft.search", "i", "*"], [0]);
+  assert(node !== undefined, "the leader runs");
+  const enqueue = node.admission.enqueue.bind(node.admission);
+  node.admission.enqueue = (...args) =>
+    args[0] instanceof Task
+      ? world.after(INDEXING_DELAY_MS, () => process?.run(() => enqueue(...args)))
+      : enqueue(...args);
+  writer.expect(["hset", "found", "t", "b"], 1);
+  searcher.send(["ft.search", "i", "@t:{b}", "nocontent"]);
+  for (let count = 0; count < WRITES_BESIDE_SEARCH_MAX && searcher.replies.length === 0; count += 1)
+    writer.ask(["hset", "other", "n", String(count)]);
+  if (!matches([[1, "found"]], searcher.replies))
+    throw new Violation("a scripted request gets its expected reply", `the search got ${showReply(searcher.replies)}`);
 };
 
 /** Starts a cluster in the mode `single`, in which a subscriber that misses a message must be closed. */
