@@ -204,7 +204,7 @@ test("a move that deletes cold keys does not shrink the budget of a pipeline of 
   const longestWaitMs = (): number => {
     const store = { cacheBytesMax: 0, keyIndexBytesMax: 0, blockWords: 4 * KIB };
     const shard = new ColdShard({ sizes: { store, admission: ADMISSION_LIMITS }, engineMs: [20, 20] });
-    for (const part of upTo(20)) ask(shard, 0, ["mset", ...upTo(2_000).flatMap((at) => [`{a}${part}:${at}`, "v"])]);
+    for (const part of upTo(30)) ask(shard, 0, ["mset", ...upTo(2_000).flatMap((at) => [`{a}${part}:${at}`, "v"])]);
     shard.flush();
     // The slot of "{a}" moves to the new shard, and that of "{b}" stays.
     expect(ask(shard, 0, "cluster reshard 2")).not.toContain("error");
