@@ -1,4 +1,4 @@
-import { firstLevelOf, type GroupId, LEVEL_1, type Level, META_GROUP, rulesAt } from "../../base/index.ts";
+import { firstLevelOf, type GroupId, META_GROUP, rulesAt } from "../../base/index.ts";
 import {
   type ClusterMap,
   type CurrentMap,
@@ -14,17 +14,14 @@ import type { MapChanges } from "./map-changes.ts";
 export interface CoordinatorSetupDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly hints: Pick<LeaderHints, "isUp" | "send" | "reportedLevelOf">;
-  readonly upgrade: Pick<Upgrade, "areAllCreatedAt">;
+  readonly hints: Pick<LeaderHints, "isUp" | "send">;
+  readonly upgrade: Pick<Upgrade, "areAllCreatedAt" | "mayAddCoordinator">;
   readonly mapChanges: Pick<MapChanges, "proposeEdit">;
 }
 
 /**
  * Adds the coordinator's shard to the map once every group is at format level 3. The shard cannot be in the cluster's
  * first map, because nodes of older releases may take part in a bootstrap, and all must compute the same first map.
- *
- * The shard starts at the meta group's level, and must not be behind another shard. So the meta group must first have
- * the level of every shard, and the shards keep theirs until the coordinator exists (see `Upgrade`).
  */
 export class CoordinatorSetup {
   readonly #deps: CoordinatorSetupDependencies;
@@ -43,9 +40,7 @@ export class CoordinatorSetup {
     this.#reportLevels();
     const meta = this.#deps.replicas.get(META_GROUP);
     if (this.#proposing || meta?.leads !== true || !rulesAt(meta.stateMachine.level).hasCoordinator) return;
-    const levels = map.shards.map(({ group }) => this.#levelOf(group));
-    const fits = (level: Level): boolean => rulesAt(level).hasCoordinator && level <= meta.stateMachine.level;
-    if (meta.requests.canSubmit && levels.every(fits)) this.#propose(map);
+    if (meta.requests.canSubmit && this.#deps.upgrade.mayAddCoordinator(meta.stateMachine.level)) this.#propose(map);
   }
 
   /** Tells the meta group's leader of a raised level now, instead of with the next periodic hints. */
@@ -55,12 +50,6 @@ export class CoordinatorSetup {
       if (leads && rulesAt(stateMachine.level).hasCoordinator) led += 1;
     if (led > this.#ledCount) this.#deps.hints.send();
     this.#ledCount = led;
-  }
-
-  /** A level is never lowered, so a report from any replica is enough. */
-  #levelOf(group: GroupId): Level {
-    const local = this.#deps.replicas.get(group)?.stateMachine.level ?? LEVEL_1;
-    return Math.max(local, this.#deps.hints.reportedLevelOf(group));
   }
 
   #propose(map: ClusterMap): void {

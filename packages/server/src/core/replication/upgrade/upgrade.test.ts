@@ -116,6 +116,17 @@ test("a shard that could have a coordinator keeps its level until it has one, bu
   expect(leader.raised).toEqual([]);
 });
 
+test.each([
+  [4, 2, false],
+  [4, 4, true],
+  [4, 8, false],
+  [8, 4, true],
+])("with the meta group at level %d and a shard at level %d, a coordinator may be added: %s", (meta, shard, may) => {
+  const { replicas, upgrade } = new Side("a", NEW_DIRECTORY);
+  replicas[1]!.stateMachine.level = shard;
+  expect(upgrade.mayAddCoordinator(meta)).toBe(may);
+});
+
 test("a new cluster does not wait for a node that has missed the bootstrap", () => {
   const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_DIRECTORY, deadNodes: [idOf("c")] })) as [Side, Side];
   a.nowMs = 10_000;

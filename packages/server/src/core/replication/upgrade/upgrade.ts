@@ -138,11 +138,23 @@ export class Upgrade {
     return Math.max(initial, this.#deps.hints().reportedLevelOf(group));
   }
 
+  /**
+   * Whether every shard has a level with a coordinator, and none is ahead of the meta group, at whose level the
+   * coordinator starts. A level is never lowered, so a report from any replica is enough.
+   */
+  mayAddCoordinator(metaLevel: Level): boolean {
+    const { map, replicas, hints } = this.#deps;
+    return map.current.shards.every(({ group }) => {
+      const level = Math.max(replicas.get(group)?.stateMachine.level ?? LEVEL_1, hints().reportedLevelOf(group));
+      return rulesAt(level).hasCoordinator && level <= metaLevel;
+    });
+  }
+
   /** No other group may overtake the coordinator's. Only its leader counts, because a follower may apply sooner. */
   #highestLevelFor({ group, stateMachine: { level } }: Replica): Level {
     const { coordinator } = this.#deps.map.current;
     if (group === (coordinator ?? META_GROUP)) return this.#directory.newest;
-    // The coordinator's group may be being created at this shard's present level (see `CoordinatorSetup`).
+    // The coordinator's group may be being created at this shard's present level (see `mayAddCoordinator`).
     if (coordinator === undefined) return rulesAt(level).hasCoordinator ? level : this.#directory.newest;
     const local = this.#deps.replicas.get(coordinator);
     return local?.leads === true ? local.stateMachine.level : this.#reportedLevelOf(coordinator);
