@@ -108,7 +108,9 @@ export function resultOf(
       return { outcome: "unknown", error: kind };
     }
     const isEarly = options.needsNewestLevel === true && message.includes("SHERD_LEVEL_NOT_YET");
-    if (isUnavailable || isEarly || REJECTED.test(kind) || options.overLimits?.test(message))
+    // A shard that faults keep from committing cannot raise its level, and the write's wait for that times out.
+    const isLevelLate = options.isFaultFree !== true && message.includes("the newest level is not in force yet");
+    if (isUnavailable || isEarly || isLevelLate || REJECTED.test(kind) || options.overLimits?.test(message))
       return { outcome: "refused", error: kind };
   }
   throw new Violation("only expected errors are returned", `${show(request)}: ${showReply(replies)}`);
