@@ -13,6 +13,7 @@ import type { ComparisonLimits } from "sherd/core/replication/comparison";
 import type { ServerInfo } from "sherd/core/service/admin";
 import { Agreement, type Handovers } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
+import { type FaultRecord, hostSource, networkSource, Observer, votersSource } from "./evidence/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
 import { drawComparisonLimits, type NodeWatcher, type Sabotage, SimHost, type Sizes } from "./node/index.ts";
 import { makePlan, nodeInfo, shardOf } from "./plan.ts";
@@ -81,6 +82,9 @@ export class Cluster {
   readonly handovers: Handovers;
   readonly agreement: Agreement;
   readonly scripts: LuaRuntimes;
+  /** What was wrong, when and where. `observer.watch` adds further sources. */
+  readonly evidence: FaultRecord;
+  readonly observer: Observer;
 
   constructor(world: World, options: ClusterOptions) {
     this.world = world;
@@ -139,6 +143,17 @@ export class Cluster {
       spare.seeds = planned.slice(0, SEEDS_MAX).map(({ addresses }) => `${addresses.host}:${addresses.peerPort}`);
       return spare;
     });
+    this.observer = this.#observe([...this.hosts, ...this.spares]);
+    this.evidence = this.observer.record;
+  }
+
+  #observe(hosts: readonly SimHost[]): Observer {
+    const { world, network, plan } = this;
+    const observer = new Observer(world);
+    for (const host of hosts) observer.watch(hostSource(world, host));
+    observer.watch(networkSource(network, new Map(hosts.map(({ info, name }) => [info.id, name]))));
+    observer.watch(votersSource(world, observer.record, plan, hosts));
+    return observer;
   }
 
   /** Records when a node registers a blocked client with the leader, which determines the order of service. */

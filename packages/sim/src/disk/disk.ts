@@ -128,6 +128,16 @@ export class SimDisk {
     return this.#withheld !== undefined || this.#slowRequests.size > 0 || this.operations.isLate;
   }
 
+  get isHung(): boolean {
+    return this.#withheld !== undefined;
+  }
+
+  /** Whether a fault delays any requests, present or future. */
+  get isSlow(): boolean {
+    const { delays, isLate } = this.operations;
+    return this.#slowFactor > 1 || this.#slowRequests.size > 0 || delays.size > 0 || isLate;
+  }
+
   /** Multiplies the latency of future requests. Setting it to 1 also completes the slowed requests in flight. */
   set slowFactor(times: number) {
     this.#slowFactor = times;

@@ -9,6 +9,9 @@ export class Link {
   packetLoss = 0;
   /** A larger write never arrives, as on a path whose MTU is too small. */
   packetBytesMax: number = Number.POSITIVE_INFINITY;
+  /** How many connections and whole messages faults have destroyed. */
+  brokenConnections = 0;
+  lostMessages = 0;
   readonly #world: World;
   readonly #random: Random;
   readonly #latencyMs: readonly [number, number];
@@ -34,6 +37,10 @@ export class Link {
     // Reschedule the data that was queued at the old speed.
     this.#freeMs = 0;
     for (const event of this.#inFlight) this.#world.after(this.#random.between(...this.#latencyMs), event);
+  }
+
+  get isSlow(): boolean {
+    return this.#addedMs > 0 || Number.isFinite(this.#bytesPerMs);
   }
 
   get blocked(): boolean {

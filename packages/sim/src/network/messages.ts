@@ -24,6 +24,7 @@ function isLostInGroup({ lostInGroup }: SimNetwork, message: Uint8Array): boolea
  * real links never do but Raft must tolerate.
  */
 export function faultyLinks(
+  self: NodeId,
   links: PeerLinks,
   network: SimNetwork,
   world: World,
@@ -43,7 +44,7 @@ export function faultyLinks(
     send(to, message, ...options) {
       const { lossProbability, reorderProbability, duplicateProbability } = network.options;
       const factor = message[0] === MessageTag.changes ? CHANGES_LOSS_FACTOR : 1;
-      if (random.chance(factor * lossProbability)) return world.coverage.count("message lost");
+      if (random.chance(factor * lossProbability)) return network.onMessageLost(self, to);
       if (message[0] === MessageTag.forwardReply && network.repliesLostTo.has(to))
         return world.coverage.count("reply lost");
       const inner = withoutHistory(message);
@@ -62,7 +63,7 @@ export function faultyLinks(
     },
     sendParts(to, parts) {
       const isPiece = parts[0]?.[0] === MessageTag.replyPiece;
-      if (isPiece && random.chance(network.options.lossProbability)) world.coverage.count("message lost");
+      if (isPiece && random.chance(network.options.lossProbability)) network.onMessageLost(self, to);
       else links.sendParts(to, parts);
     },
     sendBusy: (message, isBlocked) => links.sendBusy(message, isBlocked),

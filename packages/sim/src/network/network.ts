@@ -49,6 +49,8 @@ export class SimNetwork {
   readonly repliesLostTo: Set<NodeId> = new Set();
   /** The groups whose replicas get no Raft messages, or only those without entries, so that their leader stays. */
   readonly lostInGroup: Map<GroupId, "messages" | "appends"> = new Map();
+  /** The links that any fault has ever touched. All others are healthy. */
+  readonly disturbedLinks: Set<Link> = new Set();
   /** A firewall drops the connections that the first node of each pair dials to the second. */
   readonly #filtered: Set<Link> = new Set();
   readonly #links: Map<string, Link> = new Map();
@@ -115,7 +117,7 @@ export class SimNetwork {
   // --- Faults
 
   block(from: NodeId, to: NodeId): void {
-    this.#link(from, to).block();
+    this.#disturb(from, to).block();
   }
 
   unblock(from: NodeId, to: NodeId): void {
@@ -124,7 +126,7 @@ export class SimNetwork {
 
   /** Makes a firewall drop the connections that `from` dials to `to`. Those that `to` dials keep working. */
   filterDials(from: NodeId, to: NodeId): void {
-    this.#filtered.add(this.#link(from, to));
+    this.#filtered.add(this.#disturb(from, to));
     for (const { connections } of this.#endpoints.values()) {
       for (const end of connections) {
         if (end.link !== this.#link(from, to) || !end.hasDialed) continue;
@@ -134,6 +136,10 @@ export class SimNetwork {
     }
   }
 
+  filtersDials(link: Link): boolean {
+    return this.#filtered.has(link);
+  }
+
   /** The connections that the firewall has dropped stay dead. */
   allowDials(from: NodeId, to: NodeId): void {
     this.#filtered.delete(this.#link(from, to));
@@ -141,15 +147,15 @@ export class SimNetwork {
 
   /** Adds latency and limits the bandwidth in one direction. */
   slow(from: NodeId, to: NodeId, addedMs: number, bytesPerMs: number): void {
-    this.#link(from, to).slow(addedMs, bytesPerMs);
+    this.#disturb(from, to).slow(addedMs, bytesPerMs);
   }
 
   losePackets(from: NodeId, to: NodeId, probability: number): void {
-    this.#link(from, to).packetLoss = probability;
+    this.#disturb(from, to).packetLoss = probability;
   }
 
   limitPackets(from: NodeId, to: NodeId, bytesMax: number): void {
-    this.#link(from, to).packetBytesMax = bytesMax;
+    this.#disturb(from, to).packetBytesMax = bytesMax;
   }
 
   /** Ends all network faults. */
@@ -177,10 +183,22 @@ export class SimNetwork {
       for (const connection of endpoint.connections) {
         if (connection.link.to !== right) continue;
         broken = true;
+        this.#disturb(left, right).brokenConnections += 1;
         connection.break();
       }
     }
     return broken;
+  }
+
+  onMessageLost(from: NodeId, to: NodeId): void {
+    this.#world.coverage.count("message lost");
+    this.#disturb(from, to).lostMessages += 1;
+  }
+
+  #disturb(from: NodeId, to: NodeId): Link {
+    const link = this.#link(from, to);
+    this.disturbedLinks.add(link);
+    return link;
   }
 
   // --- Connections

@@ -204,7 +204,7 @@ export class Boot {
     const savedMap = new SavedMap(disk);
     const map = savedMap.startFrom(plan);
     const peers = openPeers(env, bound, disk, { self: identity, map, seeds, levels, laneOf }, events);
-    const faulty = faultyLinks(peers, network, world, random.stream("messages"), run);
+    const faulty = faultyLinks(self.id, peers, network, world, random.stream("messages"), run);
     const links = observeLinks(faulty, process, world.coverage, watcher);
     openNode(
       {

@@ -212,6 +212,10 @@ export class SimHost {
     return this.#process?.alive === true;
   }
 
+  get starts(): number {
+    return this.#starts;
+  }
+
   get process(): SimProcess | undefined {
     return this.alive ? this.#process : undefined;
   }

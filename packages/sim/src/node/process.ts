@@ -30,6 +30,7 @@ export class SimProcess {
   readonly name: string;
   /** A fault hook. An engine request is delayed for as long as it returns true. */
   delaysEngine: ((request: EngineRequest) => boolean) | undefined;
+  delayedEngineRequests = 0;
   readonly #world: World;
   readonly #host: ProcessHost;
   #alive = true;
@@ -121,8 +122,9 @@ export class SimProcess {
 
   /** Issues an engine request, immediately unless a fault delays it. */
   askEngine(request: EngineRequest, ask: () => void): void {
-    if (this.delaysEngine?.(request) !== true) ask();
-    else this.#world.after(ENGINE_RETRY_MS, () => this.run(() => this.askEngine(request, ask)));
+    if (this.delaysEngine?.(request) !== true) return ask();
+    this.delayedEngineRequests += 1;
+    this.#world.after(ENGINE_RETRY_MS, () => this.run(() => this.askEngine(request, ask)));
   }
 
   fatal(error: SherdError | Error): never {

@@ -18,6 +18,7 @@ export class World {
   readonly coverage: Coverage = new Coverage();
   eventsMax: number = EVENTS_MAX;
   readonly #queue: EventQueue = new EventQueue();
+  readonly #observers: { readonly everyMs: number; readonly look: () => void; dueMs: number }[] = [];
   #nowMs = 0;
   #events = 0;
   #moments = 0;
@@ -52,6 +53,20 @@ export class World {
     this.#queue.push(this.#nowMs + delayMs, event);
   }
 
+  /** Calls `look` between two events, whenever at least `everyMs` have passed. It is no event, and must only read. */
+  observe(everyMs: number, look: () => void): void {
+    this.#observers.push({ everyMs, look, dueMs: this.#nowMs + everyMs });
+  }
+
+  #advanceTo(nowMs: number): void {
+    this.#nowMs = nowMs;
+    for (const observer of this.#observers) {
+      if (nowMs < observer.dueMs) continue;
+      observer.dueMs = nowMs + observer.everyMs;
+      observer.look();
+    }
+  }
+
   runFor(ms: number, enough?: () => boolean): void {
     this.run(this.#nowMs + ms, enough);
   }
@@ -61,10 +76,10 @@ export class World {
     while (!enough()) {
       const nextMs = this.#queue.nextMs;
       if (nextMs === undefined || nextMs > untilMs) {
-        this.#nowMs = Math.max(this.#nowMs, untilMs);
+        this.#advanceTo(Math.max(this.#nowMs, untilMs));
         return;
       }
-      this.#nowMs = nextMs;
+      this.#advanceTo(nextMs);
       this.#events += 1;
       if (this.#events > this.eventsMax) throw new Violation("the run terminates", `${this.eventsMax} events happened`);
       (this.#queue.pop() as () => void)();

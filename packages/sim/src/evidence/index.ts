@@ -1,0 +1,11 @@
+/**
+ * The record of what was wrong in a run, when and where. A check that excuses an error or a wait asks it for the cause.
+ *
+ * Invariants
+ * - `FaultRecord` is plain data, so a test of real processes can fill one too.
+ * - A simulation fills it by sampling the state of hosts, links and replicas. No fault records itself.
+ * - Sampling and queries change nothing in a run: they schedule no event and draw no random number.
+ */
+export { Observer } from "./observer.ts";
+export { type Cause, describeCause, FaultRecord } from "./record.ts";
+export { hostSource, networkSource, votersSource } from "./sources.ts";

@@ -1,0 +1,17 @@
+/** A host, a group, a replica (both), or the link from `host` to `to`. With no field, it is the whole cluster. */
+export interface Place {
+  readonly host?: string;
+  readonly to?: string;
+  readonly group?: number;
+}
+
+export function describePlace({ host, to, group }: Place): string {
+  if (to !== undefined) return `${host} to ${to}`;
+  if (group === undefined) return host ?? "everywhere";
+  return host === undefined ? `group ${group}` : `group ${group} on ${host}`;
+}
+
+/** Whether the place lies within the group and the hosts. Undefined stands for all of them. */
+export const concerns = (place: Place, group: number | undefined, hosts?: ReadonlySet<string>): boolean =>
+  (group === undefined || place.group === undefined || place.group === group) &&
+  [place.host, place.to].every((host) => host === undefined || hosts?.has(host) !== false);
