@@ -28,8 +28,10 @@ export const LEVEL_6: Level = 6;
 export const LEVEL_7: Level = 7;
 /** The level of releases 0.8.0 and 0.9.0. */
 export const LEVEL_8: Level = 8;
+/** The level of release 0.10.0. */
+const LEVEL_9: Level = 9;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
-export const LEVEL_NEWEST: Level = LEVEL_8;
+export const LEVEL_NEWEST: Level = LEVEL_9;
 /** All levels that this version knows, in ascending order. */
 export const LEVELS: readonly Level[] = Array.from({ length: LEVEL_NEWEST }, (_, at) => at + 1);
 
