@@ -6,6 +6,8 @@
  * - A simulation fills it by sampling the state of hosts, links and replicas. No fault records itself.
  * - Sampling and queries change nothing in a run: they schedule no event and draw no random number.
  */
+export { type CauseKind, failsItsPlace } from "./kinds.ts";
 export { Observer } from "./observer.ts";
-export { type Cause, describeCause, FaultRecord } from "./record.ts";
+export type { Place } from "./place.ts";
+export { type Cause, describeCause, FaultRecord, type Period } from "./record.ts";
 export { hostSource, networkSource, votersSource } from "./sources.ts";

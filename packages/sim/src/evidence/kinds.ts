@@ -26,6 +26,33 @@ const FAILS_ITS_PLACE = {
   "receiving a snapshot": true,
   // A group
   "group's messages lost": true,
+  // No faults, but what `excuses/` needs to know besides them. First, of a replica
+  leading: false,
+  elected: false,
+  "keys locked": false,
+  // Of a host
+  "level not raised": false,
+  "no coordinator": false,
+  "ceiling exceeded": false,
+  "slots moving": false,
+  // Of a proxy, whose name is the host of the place. A node that it uses is at the other end of the link.
+  "node in use": false,
+  "node changed": false,
+  // Of keys
+  "slots handed over": false,
+  "watch lost": false,
+  "write without a session": false,
+  /** The key is the script's SHA-1. */
+  "script not loaded": false,
+  // Of the whole cluster
+  "FLUSHALL in flight": false,
+  "SCRIPT FLUSH in flight": false,
+  "small session limits": false,
+  "small reply limits": false,
+  "small command limits": false,
+  "small script limit": false,
+  "small pipeline limit": false,
+  "small search limits": false,
 } as const;
 
 export type CauseKind = keyof typeof FAILS_ITS_PLACE;

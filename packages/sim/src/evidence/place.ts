@@ -1,11 +1,18 @@
-/** A host, a group, a replica (both), or the link from `host` to `to`. With no field, it is the whole cluster. */
+/**
+ * A host, a group, a replica (both), the link from `host` to `to`, a key, or a range of slots. With no field, it is the
+ * whole cluster.
+ */
 export interface Place {
   readonly host?: string;
   readonly to?: string;
   readonly group?: number;
+  readonly key?: string;
+  readonly slots?: { readonly from: number; readonly to: number };
 }
 
-export function describePlace({ host, to, group }: Place): string {
+export function describePlace({ host, to, group, key, slots }: Place): string {
+  if (key !== undefined) return `key ${key}`;
+  if (slots !== undefined) return `slots ${slots.from}-${slots.to}`;
   if (to !== undefined) return `${host} to ${to}`;
   if (group === undefined) return host ?? "everywhere";
   return host === undefined ? `group ${group}` : `group ${group} on ${host}`;

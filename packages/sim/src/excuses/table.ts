@@ -1,0 +1,187 @@
+import { META_GROUP } from "sherd/core/base";
+import type { Anomaly, Circumstances } from "./incident.ts";
+import type { Need } from "./needs.ts";
+
+/** Why a request can be refused: because of faults, or because of what it is or does. */
+export type Exposure = "faults" | "level" | "size" | "ceiling" | "session" | "script" | "search" | "snapshot";
+
+/** `refused`: the request had no effect and never will. `unknown`: it may take effect at any later time, or never. */
+export type Outcome = "refused" | "unknown";
+
+export interface Row {
+  /** A pattern of the error's whole text, or an anomaly. */
+  readonly matches: RegExp | Anomaly;
+  /** The row is only for the clients of nodes, or only for those of proxies. */
+  readonly clientOf?: "node" | "proxy";
+  /** What must be true of the client's own request. */
+  readonly when?: (circumstances: Circumstances) => boolean;
+  /** Only requests with this exposure can get the error. */
+  readonly exposure: Exposure;
+  /** Replaces the groups that the request needed. */
+  readonly groups?: readonly number[];
+  /** Any one of these is enough. */
+  readonly needs: readonly [Need, ...Need[]];
+  readonly outcome: Outcome;
+}
+
+type Table = Readonly<Record<string, Row>>;
+
+/** A group must serve again once a quorum has worked for this long. */
+const RECOVERY_MS = 5_000;
+/** Nodes learn of each other's state within this time. */
+const GOSSIP_MS = 1_000;
+const EVER = Number.POSITIVE_INFINITY;
+
+const need = (kinds: Need["kinds"], at: Need["at"], withinMs = 0): Need => ({ kinds, at, withinMs });
+
+const OUTAGE = [
+  need("failure", "quorum", RECOVERY_MS),
+  need(["message lost", "clock drifting"], "group", RECOVERY_MS),
+] as const;
+const PROXY_OUTAGE = [...OUTAGE, need("failure", "proxy", RECOVERY_MS)] as const;
+const WRONG_CLOCK = need(["clock wrong", "clock drifting"], "anywhere", RECOVERY_MS);
+const FULL_DISK = need(["disk full"], "leader", RECOVERY_MS);
+const CEILING = need(["ceiling exceeded"], "leader", GOSSIP_MS);
+const OLD_LEVEL = need(["level not raised", "no coordinator"], "group", GOSSIP_MS);
+const HANDOVER = need(["slots handed over"], "anywhere", RECOVERY_MS);
+const SMALL_SESSIONS = need(["small session limits", "small reply limits"], "anywhere");
+const MISSED_MESSAGES = [need("failure", "group", RECOVERY_MS), need(["message lost"], "group", RECOVERY_MS)] as const;
+
+const LEVEL_WAIT = "the newest level is not in force yet";
+/** The commands of the workloads that have an effect, but cannot be numbered. */
+const UNREPEATABLE: ReadonlySet<string | undefined> = new Set(["config", "ft.dropindex dd"]);
+
+const refusal = (matches: RegExp, exposure: Exposure, ...needs: Row["needs"]): Row => ({
+  matches,
+  exposure,
+  needs,
+  outcome: "refused",
+});
+/** A proxy must hide this error from its clients. */
+const hidden = (row: Row): Row => ({ ...row, clientOf: "node" });
+const inDoubt = (why: string, ...needs: Row["needs"]): Row => ({
+  matches: new RegExp(`^INDETERMINATE .*${why}`),
+  clientOf: "proxy",
+  exposure: "faults",
+  needs,
+  outcome: "unknown",
+});
+const anomaly = (matches: Anomaly, outcome: Outcome, ...needs: Row["needs"]): Row => ({
+  matches,
+  exposure: "faults",
+  needs,
+  outcome,
+});
+const afterPause = (row: Row): Row => ({ ...row, clientOf: "proxy", when: (it) => it.hasPauseEnded === true });
+
+const OF_NODES: Table = {
+  outage: hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) /, "faults", ...OUTAGE)),
+  "outage during a write": hidden({ ...refusal(/^INDETERMINATE /, "faults", ...OUTAGE), outcome: "unknown" }),
+  // A node leaves the repetition of a write in a client's session to that client, also after a leadership transfer.
+  "new leader during a session's write": hidden({
+    ...refusal(/^INDETERMINATE /, "session", need(["elected"], "group")),
+    when: ({ command }) => command === "sherd.once",
+    outcome: "unknown",
+  }),
+  "users not loaded": hidden({ ...refusal(/^LOADING /, "faults", ...OUTAGE), groups: [META_GROUP] }),
+  "map outdated": hidden({
+    ...refusal(/^CLUSTERDOWN (Slots have moved|This node has not received the cluster map)/, "faults", ...OUTAGE),
+    groups: [META_GROUP],
+  }),
+  "level not committed": refusal(new RegExp(`^ERR SHERD_LEVEL_NOT_YET: ${LEVEL_WAIT}`), "faults", ...OUTAGE),
+  "wrong time": hidden(refusal(/^CLUSTERDOWN .*clocks/, "faults", WRONG_CLOCK)),
+  "no coordinator": hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) .*(no coordinator|format level)/, "faults", OLD_LEVEL)),
+  "slots are moving": hidden(
+    refusal(/^TRYAGAIN (Slots are moving|Some of the slots)/, "faults", need(["slots moving"], "anywhere"), HANDOVER),
+  ),
+  "pipeline forgotten": hidden(
+    refusal(/^TRYAGAIN The command had to wait/, "faults", need(["small pipeline limit"], "anywhere")),
+  ),
+  "memory for replies in use": hidden(
+    refusal(/^TRYAGAIN the node's memory for large/, "faults", need(["small reply limits"], "anywhere")),
+  ),
+  "full disk": refusal(/^MISCONF /, "faults", FULL_DISK),
+  ceiling: refusal(/^OOM /, "ceiling", CEILING),
+  "level not raised": refusal(new RegExp(`^ERR SHERD_LEVEL_NOT_YET: (?!${LEVEL_WAIT})`), "level", OLD_LEVEL),
+  "command too large": refusal(
+    /^ERR SHERD_(TRANSACTION_TOO_COSTLY|VALUES_TOO_LARGE)/,
+    "size",
+    need(["small command limits"], "anywhere"),
+  ),
+  "script too long": refusal(
+    /^ERR .*instructions, and nothing was done/,
+    "script",
+    need(["small script limit"], "anywhere"),
+  ),
+  "script missing": refusal(
+    /^NOSCRIPT /,
+    "script",
+    need(["script not loaded"], "key"),
+    need(["SCRIPT FLUSH in flight"], "anywhere", EVER),
+    need(["no coordinator"], "group"),
+  ),
+  "session lost or full": hidden(refusal(/^SESSION(UNKNOWN|FULL|LIMIT) /, "session", SMALL_SESSIONS)),
+  "snapshot lost": refusal(
+    /^SNAPSHOTLOST /,
+    "snapshot",
+    need(["down", "disk full", "receiving a snapshot", "replica stopped", "replica vote-only"], "group", EVER),
+  ),
+  "subscriber may have missed messages": {
+    ...anomaly("disconnect", "unknown", ...MISSED_MESSAGES),
+    when: ({ isSubscribed }) => isSubscribed === true,
+  },
+};
+
+const OF_SEARCHES: Table = {
+  "search timed out": refusal(/^Timeout limit /, "search", ...OUTAGE),
+  "reply too large": refusal(/^ERR the reply exceeds/, "search", need(["small reply limits"], "anywhere")),
+  "index failed": refusal(/^ERR the index has failed on the leader/, "search", need(["disk damaged"], "leader")),
+  "cursor lost": {
+    ...refusal(/^Cursor not found/, "search", need(["node changed"], "proxy", RECOVERY_MS)),
+    clientOf: "proxy",
+  },
+};
+
+const UNSESSIONED = "its session was refused with";
+
+const OF_PROXIES: Table = {
+  "pause limit reached": afterPause(refusal(/^(CLUSTERDOWN|TRYAGAIN|LOADING) /, "faults", ...PROXY_OUTAGE)),
+  "pause limit reached during a write": afterPause(inDoubt("", ...PROXY_OUTAGE)),
+  "pause limit reached, client closed": afterPause(anomaly("disconnect", "unknown", ...PROXY_OUTAGE)),
+  "subscriber's connection lost": {
+    ...anomaly("disconnect", "unknown", need("failure", "proxy", RECOVERY_MS), need(["node changed"], "proxy")),
+    clientOf: "proxy",
+    when: ({ isSubscribed }) => isSubscribed === true,
+  },
+  "command cannot be repeated": { ...inDoubt("", ...PROXY_OUTAGE), when: ({ command }) => UNREPEATABLE.has(command) },
+  "read lost with its round": {
+    ...refusal(/^CLUSTERDOWN The reply was lost with those of the writes/, "faults", ...PROXY_OUTAGE),
+    clientOf: "proxy",
+  },
+  // A node refuses the repetition of a write for these three reasons without asking its session.
+  "write in doubt met a full disk": inDoubt("the node replies MISCONF ", FULL_DISK),
+  "write in doubt met the ceiling": inDoubt("the node replies OOM ", CEILING),
+  "write in doubt met moved keys": inDoubt("the node replies CROSSSLOT ", HANDOVER),
+  "small session limits reached": inDoubt("the node replies SESSION(UNKNOWN|ACKED) ", SMALL_SESSIONS),
+  "no session left": inDoubt(`${UNSESSIONED} SESSIONLIMIT `, SMALL_SESSIONS),
+  "no sessions yet": inDoubt(`${UNSESSIONED} ERR SHERD_LEVEL_NOT_YET:`, OLD_LEVEL),
+  "slot has moved": {
+    ...inDoubt("the node replies SESSIONUNKNOWN ", need(["slots handed over"], "anywhere", EVER)),
+    when: ({ hasSessionMoved }) => hasSessionMoved === true,
+  },
+};
+
+const OF_HISTORIES: Table = {
+  "watch ended": anomaly("aborted EXEC", "refused", need(["slots handed over", "watch lost"], "key")),
+  // A new leader cannot tell whether an absent key has existed in between.
+  "new leader during a watch": {
+    ...anomaly("aborted EXEC", "refused", need(["elected"], "group")),
+    when: ({ wasAbsent }) => wasAbsent === true,
+  },
+  "write flushed": anomaly("lost write", "unknown", need(["FLUSHALL in flight"], "anywhere")),
+  // Nothing can stop a write without a number on its way.
+  "write without a session": anomaly("lost order", "unknown", need(["write without a session"], "key")),
+};
+
+/** All that may ever be excused, by the name under which a summary counts it. */
+export const EXCUSES: Table = { ...OF_NODES, ...OF_SEARCHES, ...OF_PROXIES, ...OF_HISTORIES };
