@@ -13,7 +13,8 @@ const VALUE = "v".repeat(1024 * 1024);
 test("a node that has missed 400 MiB catches up without a copy, and the WAL then shrinks under load", async () => {
   const cluster = await TestCluster.start({ shards: 1, fixedLeaders: true });
   const node = await dial(cluster, "node-1");
-  const files = (): number => readdirSync(join(cluster.dataOf("node-1"), "log")).length;
+  const files = (): number =>
+    readdirSync(join(cluster.dataOf("node-1"), "log")).filter((name) => name.endsWith(".segment")).length;
   // A write can meet a change of leader.
   const set = (key: string) => expect.poll(() => ask(node, `SET ${key} ${VALUE}`), WAIT).toBe("OK");
   for (let at = 0; at < 430; at += 1) {

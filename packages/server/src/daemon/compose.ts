@@ -149,21 +149,15 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const engine = await openLevelEngine(env, { path, operationTable, ...engineLimits(config.budget) });
   // This is a no-op if the store was opened, because the store closes the engine.
   cleanup.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
+  const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
   const log = await new Promise<Log>((resolve) =>
-    openLog(envOf("log", env), disk, logOptions(config), events, resolve),
+    openLog(envOf("log", env), disk, { ...logOptions(config), mustExist: bootstrapped }, events, resolve),
   );
   cleanup.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
   const store = await openStoreOn(envOf("store", env), engine, config.budget, scheduler);
   cleanup.add("the store", () => new Promise<void>((resolve) => store.close(resolve)));
   // A final flush saves replaying the applied entries at the next start. Unapplied entries stay in the log.
   cleanup.add("the store's last batch", () => flushStore(store, scheduler));
-  const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
-  if (bootstrapped && log.created) {
-    throw new SherdError(
-      "SHERD_LOG_GAP",
-      `The write-ahead log of ${config.name} is missing: ${join(config.dataDirectory, "log")}.`,
-    );
-  }
   const raft = openRaftCore(env, config.budget);
   const { peers, node } = await openNodeOn({
     config,

@@ -80,6 +80,11 @@ export class SimDisk {
     };
   }
 
+  /** Changes whenever a process mounts the disk or crashes. */
+  get incarnation(): number {
+    return this.#incarnation;
+  }
+
   /** Returns the disk of a new process, which `fatal` terminates. The caller must crash the previous process first. */
   mount(fatal: (error: SherdError) => never): Disk {
     this.#incarnation += 1;
@@ -321,6 +326,7 @@ export class SimDisk {
   }
 
   #writeDurably({ path, file, position, bytes }: InFlight): void {
+    if (path.endsWith("/position")) return file.writeDurably(position, bytes);
     const random32 = this.#misdirectNext;
     this.#misdirectNext = undefined;
     if (random32 !== undefined && this.#misdirection === undefined) {

@@ -99,7 +99,8 @@ export class Boot {
     const env = new SimEnv(world, process, clocks, random.stream("env"));
     const { self, levels } = this.#identify();
     const events = new LateEvents(this.#options);
-    openLog(env, disk, sizes.log, events, (opened) => {
+    const mustExist = disk.readFile(BOOTSTRAPPED) !== undefined;
+    openLog(env, disk, { ...sizes.log, mustExist }, events, (opened) => {
       const log = watcher.watchLog(sabotage?.log?.(opened, this.#at) ?? opened);
       openStore(
         env,
@@ -148,10 +149,9 @@ export class Boot {
 
   #open(parts: Parts): void {
     const { process, disk, network, joinState } = this.#options;
-    const { self, log } = parts;
+    const { self } = parts;
     if (disk.readFile(OUTDATED) !== undefined) throw new SherdError("SHERD_DATA_OLDER_COPY", "It was refused before.");
     const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
-    if (bootstrapped && log.created) throw new SherdError("SHERD_LOG_GAP", `The log of ${self.name} is gone.`);
     const { host, peerPort } = self.addresses;
     const bound = network.bind(self.id, `${host}:${peerPort}`, (body) => process.run(body));
     const open = (): void => this.#openNode(parts, bound, bootstrapped);

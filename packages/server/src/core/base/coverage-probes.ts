@@ -71,6 +71,8 @@ export const COVERAGE_PROBES = [
   "leadership: heartbeats of a busy node substituted",
   "log: conflicting suffix replaced",
   "log: conflicting suffix replayed",
+  "log: corrupt position rewritten",
+  "log: ends before its durable position",
   "log: group rewritten with entries",
   "log: group rewritten without entries",
   "log: group too large to rewrite",

@@ -28,6 +28,7 @@ function open(directory: string, options: LogOptions): Promise<Log> {
     monotonicMs: () => performance.now(),
     random32: () => Math.floor(Math.random() * 2 ** 32),
     checksum: crc32,
+    setTimer: (ms: number, done: () => void) => void setTimeout(done, ms),
     log: () => {},
     fatal: (error: Error): never => {
       throw error;
@@ -109,8 +110,8 @@ test("30 MB of three groups on real files are written, read back, recovered and 
   }
   await new Promise<void>((resolve) => again.close(resolve));
   expect(files).toEqual(expect.arrayContaining(inodes()));
-  // Only the files beyond the retention limit and two more are deleted.
-  expect(inodes()).toHaveLength(6);
+  // Only the files beyond the retention limit and two more are deleted. The seventh has the position.
+  expect(inodes()).toHaveLength(7);
 });
 
 test("a read that is in flight when the log closes does not continue on the closed files", async () => {

@@ -8,7 +8,7 @@ export async function checkLogs(directory: string): Promise<string[]> {
     const problems: string[] = [];
     for (const [group, shard] of all) {
       await shard.replay(() => false);
-      const problem = problemOf(shard);
+      const problem = problemOf(shard) ?? shard.replica.node.lostFrames;
       if (problem !== undefined) problems.push(`${nameOfGroup(map, group)}: ${problem}`);
     }
     return problems;

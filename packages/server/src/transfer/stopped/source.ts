@@ -84,6 +84,9 @@ async function sourceOf(
  * chosen, because the corrupt one may have been ahead.
  */
 function* unreadableWrites(nodes: readonly StoppedNode[], chosen: Shards, map: ClusterMap): Generator<string> {
+  for (const { path, lostFrames } of nodes) {
+    if (lostFrames !== undefined) yield `the latest writes, if only ${path} had them: ${lostFrames}`;
+  }
   for (const { group } of allShardsOf(map)) {
     const writes = `the latest writes of ${nameOfGroup(map, group)}`;
     const shard = chosen.get(group);

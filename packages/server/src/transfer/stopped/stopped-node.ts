@@ -76,6 +76,11 @@ export class StoppedNode {
     return this.#log;
   }
 
+  /** Describes the loss if the end of the log is missing. The entries before it can be applied. */
+  get lostFrames(): string | undefined {
+    return this.#log instanceof SherdError ? undefined : this.#log.lostFrames;
+  }
+
   get replicas(): StoppedReplica[] {
     return this.store.keyspaces.flatMap((keyspace) => {
       if (keyspace.corruption !== undefined) return [];

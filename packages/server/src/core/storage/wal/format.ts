@@ -42,8 +42,7 @@ const ENTRY_HEADER_BYTES = 25;
 export const FrameKind = {
   records: 0,
   /**
-   * An empty frame that proves that the frame before it was written in full. Recovery would otherwise take corruption
-   * in the last frame for a torn write.
+   * An empty frame. It is written at a start, and to release segments when there is nothing else to write.
    */
   syncMarker: 1,
   /** An empty frame that says that the WAL continues in the next segment, which already exists. */

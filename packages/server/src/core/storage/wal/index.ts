@@ -12,6 +12,8 @@
  * - `done` means durable, and callbacks run in the order of the calls.
  * - Only one write is in flight, and a write is one frame, so only the final frame can be torn. Recovery truncates that
  *   frame and treats every other inconsistency as corruption.
+ * - The *durable position*, which has a file of its own, never names a frame whose write has not completed. A WAL that
+ *   ends before it is corrupt. No `done` waits for the position.
  * - Replay can start at any record, because each has its group's hard state, and the index and term of the preceding
  *   entry. An old segment can therefore be released without a checkpoint. If a group's latest record is in that
  *   segment, the WAL first appends a new record for the group.

@@ -41,11 +41,10 @@ export const LOG_REMOVAL_INTERVAL_MS = 200;
  */
 export const LOG_VOTE_ONLY_BYTES_MAX: number = 1024 * MIB;
 /**
- * After this long without a write, the WAL writes an empty frame, the *sync marker*. Recovery takes a corrupt last
- * frame for a torn write, and drops it. If a marker follows that frame, recovery knows that the frame was synced, and
- * reports the corruption instead.
+ * One block of the durable position is written in this time. Both have a frame after two intervals and one write, which
+ * is within the 200 ms that docs/guide/guarantees.md promises if the write takes at most 50 ms.
  */
-export const SYNC_MARKER_IDLE_MS = 1_000;
+export const LOG_POSITION_INTERVAL_MS = 75;
 /**
  * The WAL is *quiet* if it writes less than LOG_QUIET_SEGMENT_SHARE of a segment in LOG_QUIET_MS. A quiet WAL deletes
  * its unneeded segment files. A busy WAL keeps enough for its usual limit, which it would soon have to create again.

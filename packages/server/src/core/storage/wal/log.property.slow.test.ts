@@ -161,12 +161,12 @@ class Owner {
   /** Checks that the log has all acknowledged operations, and a prefix of the others. */
   restart(crash: "process" | "power"): void {
     this.carries += this.log.stats.rewrites;
-    const filesMade = this.world.disk.paths().length - this.#filesAtOpen;
+    const filesMade = this.world.segmentPaths().length - this.#filesAtOpen;
     this.reused += Math.max(0, this.log.stats.segments - filesMade - FILES_AHEAD_MAX);
     this.restarts += 1;
     this.world.disk.crash(crash);
     this.log = this.world.open(SMALL);
-    this.#filesAtOpen = this.world.disk.paths().length;
+    this.#filesAtOpen = this.world.segmentPaths().length;
     let model = this.durable;
     let reason = difference(model, this.log);
     for (const operation of this.pending) {

@@ -5,12 +5,11 @@ import { entries, entry, Fatal, G1, G2, G3, hardState, held, NOOP, SMALL, texts,
 test("an empty directory becomes a log without groups", () => {
   const world = new World();
   const log = world.open();
-  expect(log.created).toBe(true);
   expect(log.recovered.size).toBe(0);
   expect(log.first(G1)).toBe(1);
   expect(log.last(G1)).toBe(0);
   world.run();
-  expect(world.disk.paths()).toEqual(["log/00000001.segment", "log/00000002.segment"]);
+  expect(world.disk.paths()).toEqual(["log/00000001.segment", "log/00000002.segment", "log/position"]);
 });
 
 test("acknowledged entries survive a crash, with hard state, terms and positions", () => {
@@ -22,7 +21,6 @@ test("acknowledged entries survive a crash, with hard state, terms and positions
   world.disk.crash();
 
   const after = world.open();
-  expect(after.created).toBe(false);
   expect(after.recovered.get(G1)).toEqual({
     group: G1,
     hardState: hardState(2, 7, 3),
@@ -162,15 +160,6 @@ test("a read returns nothing if its entries are replaced while it is in flight",
   expect(read).toEqual([]);
 });
 
-test("an idle log writes one sync marker", () => {
-  const world = new World();
-  const log = world.open();
-  world.append(log, G1, entries(1, 1, 1), hardState(1, 1, 0));
-  const before = log.stats.writes;
-  world.tick(log, 100);
-  expect(log.stats.writes - before).toBe(1);
-});
-
 test("a slow write is reported once, a hanging one ends the process", () => {
   const world = new World();
   const reports: number[] = [];
@@ -222,7 +211,7 @@ test("an entry larger than a frame ends the process with its size", () => {
   );
 });
 
-test("close writes the pending frames and a sync marker", () => {
+test("close writes the pending frames", () => {
   const world = new World();
   const log = world.open();
   const done: string[] = [];
@@ -238,7 +227,7 @@ test("close cancels the creation of a segment file, and the next start creates a
   const world = new World();
   const log = world.open(SMALL);
   world.append(log, G1, entries(1, 3, 1), hardState(1, 1, 0));
-  expect(world.disk.paths()).toEqual(["log/00000001.segment"]);
+  expect(world.disk.paths()).toEqual(["log/00000001.segment", "log/position"]);
   world.close(log);
   world.run();
   expect(world.disk.bytes("log/00000002.segment")).toHaveLength((SMALL.segmentBytes as number) / 2);

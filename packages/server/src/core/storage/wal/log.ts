@@ -38,8 +38,8 @@ import {
   LOG_QUIET_SEGMENT_SHARE,
   LOG_REMOVAL_INTERVAL_MS,
   LOG_SEGMENT_BYTES,
-  SYNC_MARKER_IDLE_MS,
 } from "./limits.ts";
+import { PositionWriter } from "./position.ts";
 import { EntryReader } from "./reader.ts";
 import { recover } from "./recovery.ts";
 import { LOG_REWRITE_BYTES_MAX, Retention } from "./retention.ts";
@@ -51,7 +51,7 @@ import { WriteWatch } from "./write-watch.ts";
 /**
  * Recovers and opens the WAL. `ready` is called after a first write has succeeded.
  *
- * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED. No needed data has been changed.
+ * @throws SherdError as `recover` does. No needed data has been changed.
  */
 export function openLog(
   env: Env,
@@ -76,7 +76,6 @@ const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
  * 3. `#onWritten` starts the next write, and calls the `done` callbacks of the frame.
  */
 class WriteAheadLog implements Log {
-  readonly created: boolean;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   readonly room: Room;
   readonly #env: Env;
@@ -86,18 +85,15 @@ class WriteAheadLog implements Log {
   readonly #frames: FrameQueue;
   readonly #reader: EntryReader;
   readonly #retention: Retention;
+  readonly #position: PositionWriter;
   /** The frame that is being written, or that waits for its segment's file to be prepared (created or recycled). */
   #writing: Frame | undefined;
   /** True once `#writing` has been handed to the disk. */
   #isSubmitted = false;
-  /** True if nothing was appended after the last sync marker. */
-  #endsWithSyncMarker = false;
   #lastTickMs: number;
   #writingSinceMs = 0;
   /** Detects a slow or hanging disk. */
   readonly #writeWatch: WriteWatch = new WriteWatch();
-  /** The time since the last write ended. */
-  #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
   /**
@@ -117,10 +113,10 @@ class WriteAheadLog implements Log {
   constructor(env: Env, disk: Disk, options: LogOptions, handler: LogHandler, ready: () => void) {
     const directory = options.directory ?? "log";
     const segmentBytes = options.segmentBytes ?? LOG_SEGMENT_BYTES;
-    const recovery = recover(env, disk, directory, segmentBytes);
+    const recovery = recover(env, disk, directory, segmentBytes, options.mustExist === true);
     this.#env = env;
     this.#handler = handler;
-    this.created = recovery.created;
+    this.#position = new PositionWriter(env, disk, recovery.position);
     this.#groups = recovery.groups;
     this.recovered = new Map([...recovery.groups].map(([group, state]) => [group, state.recovered()]));
     this.#segments = new Segments({
@@ -160,10 +156,9 @@ class WriteAheadLog implements Log {
     this.#quietBytes = segmentBytes * LOG_QUIET_SEGMENT_SHARE;
     this.#quietAtMs = this.#lastTickMs + this.#quietMs;
     this.#quietUpToBytes = this.#quietBytes;
-    // Write a sync marker first. This detects an unwritable disk before the node contacts its peers, and protects the
-    // last recovered frame from being mistaken for a torn write later.
-    this.#frames.writeSyncMarker(ready);
-    this.#endsWithSyncMarker = true;
+    // Write a sync marker first. This detects an unwritable disk before the node contacts its peers. The node
+    // will rely on the recovered frames, so the position must cover them by then.
+    this.#frames.writeSyncMarker(() => this.#position.sync(ready));
     this.#segments.prepareUpTo(this.#frames.segmentNumber + 1);
     this.startWrite();
   }
@@ -309,7 +304,6 @@ class WriteAheadLog implements Log {
     state.restart(previous);
     writeRecordHeader(frame.writer, RecordKind.image, state.id, state.hardState, previous, entries.length);
     this.#writeEntries(state, frame, entries, 0, entries.length);
-    this.#endsWithSyncMarker = false;
   }
 
   /** Encodes the entries into the frame, and remembers where on disk each of them will be. */
@@ -333,7 +327,6 @@ class WriteAheadLog implements Log {
 
   #whenDurable(done: () => void): void {
     assert(this.#onClosed === undefined, "nothing is appended to a log that is being closed");
-    this.#endsWithSyncMarker = false;
     this.#frames.whenDurable(done);
   }
 
@@ -375,7 +368,7 @@ class WriteAheadLog implements Log {
   #onWritten(frame: Frame): void {
     this.#writeDurations.recordMs(this.#env.monotonicMs() - this.#submittedAtMs);
     this.#writing = undefined;
-    this.#idleMs = 0;
+    this.#position.advance(frame.number);
     // `firstLive`, which is stored in each frame, is the oldest segment that recovery needs. Now that this frame is
     // durable, the files of older segments can be recycled.
     this.#segments.release(frame.firstLive);
@@ -431,8 +424,6 @@ class WriteAheadLog implements Log {
     this.#retention.tick(nowMs);
     this.#shrinkIfQuiet(nowMs);
     if (nowMs >= this.#nextRemovalMs && this.#segments.hasSurplus(this.room.configuredBytes)) this.#removeFile(nowMs);
-    this.#idleMs = this.busy ? 0 : this.#idleMs + passedMs;
-    if (this.#idleMs >= SYNC_MARKER_IDLE_MS && !this.#endsWithSyncMarker) this.#writeSyncMarker();
     this.startWrite();
   }
 
@@ -447,7 +438,7 @@ class WriteAheadLog implements Log {
     this.#retention.freeOldestWhenQuiet(nowMs);
     // Old segments are released only when a frame with the new `firstLive` is durable (see `#onWritten`). A quiet WAL
     // might not write any frame for a long time, so write a sync marker.
-    if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();
+    if (this.#segments.firstLive < this.#frames.firstLive) this.#frames.writeSyncMarker();
     else this.#removeFile(nowMs);
   }
 
@@ -472,24 +463,23 @@ class WriteAheadLog implements Log {
     }
   }
 
-  #writeSyncMarker(): void {
-    this.#endsWithSyncMarker = true;
-    this.#frames.writeSyncMarker();
-  }
-
   close(done: () => void): void {
     assert(this.#onClosed === undefined, "a log is closed once");
     this.#onClosed = done;
-    this.#writeSyncMarker();
     this.startWrite();
+    this.#closeWhenIdle();
   }
 
   #closeWhenIdle(): void {
-    if (this.#onClosed === undefined || this.#closed || this.busy) return;
+    const onClosed = this.#onClosed;
+    if (onClosed === undefined || this.#closed || this.busy) return;
     if (this.#segments.busy) return this.#segments.stopPreparing();
     this.#closed = true;
     this.#reader.close();
     this.#segments.close();
-    this.#onClosed();
+    this.#position.sync(() => {
+      this.#position.close();
+      onClosed();
+    });
   }
 }

@@ -5,7 +5,10 @@ import { readEntry } from "./format.ts";
 import { scan } from "./recovery.ts";
 import type { Log } from "./types.ts";
 
-export type ReadOnlyLog = Pick<Log, "recovered" | "last" | "term" | "readNow">;
+export type ReadOnlyLog = Pick<Log, "recovered" | "last" | "term" | "readNow"> & {
+  /** Describes the loss if the WAL ends before its durable position. A node would refuse to start with it. */
+  readonly lostFrames: string | undefined;
+};
 
 /**
  * Reads the WAL of a stopped node as its next start would, but changes no file.
@@ -13,7 +16,7 @@ export type ReadOnlyLog = Pick<Log, "recovered" | "last" | "term" | "readNow">;
  * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED, also from `readNow`.
  */
 export function readLog(env: Env, disk: Disk, directory: string): ReadOnlyLog {
-  const { files, recovered } = scan(env, disk, directory);
+  const { files, recovered, lostFrames } = scan(env, disk, directory);
   const { groups } = recovered;
   const paths = new Map(files.segments.map(({ segmentNumber, path }) => [segmentNumber, path]));
   const entryAt = (group: GroupId, at: Index): Entry => {
@@ -27,6 +30,7 @@ export function readLog(env: Env, disk: Disk, directory: string): ReadOnlyLog {
     throw new SherdError("SHERD_LOG_DAMAGED", `${path} at offset ${offset}: an entry cannot be read.`);
   };
   return {
+    lostFrames,
     recovered: new Map([...groups].map(([group, state]) => [group, state.recovered()])),
     last: (group) => index(groups.get(group)?.last ?? 0),
     term: (group, at) => groups.get(group)?.termAt(at),

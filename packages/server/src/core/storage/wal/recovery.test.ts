@@ -6,7 +6,7 @@ import { entries, G1, G2, hardState, held, NOOP, SMALL, texts, World } from "./t
 
 const FIRST = "log/00000001.segment";
 const SECOND = "log/00000002.segment";
-const CUT = "truncating a torn write at the end of the write-ahead log; it was never acknowledged";
+const CUT = "truncating an incomplete frame at the end of the write-ahead log, beyond its durable position";
 
 /** Returns the offsets of a segment's frames, by following their lengths. */
 function frames(world: World, path: string): number[] {
@@ -27,7 +27,6 @@ function acrossSegments(world: World): Log {
   for (let at = 1; frames(world, SECOND).length === 0; at += 5) {
     world.append(log, G1, entries(at, at + 4, 1, 200), hardState(1, 1, 0));
   }
-  world.run();
   return log;
 }
 
@@ -45,7 +44,7 @@ interface Case {
 
 const cases: readonly Case[] = [
   { name: "nothing happened", harm: () => {}, last: 9 },
-  { name: "closed after a sync marker", harm: (world, log) => world.close(log), last: 9 },
+  { name: "the log was closed", harm: (world, log) => world.close(log), last: 9 },
   {
     name: "the last frame's body is torn",
     harm: (world) => world.disk.flipBit(FIRST, (frames(world, FIRST).at(-1) as number) + FRAME_HEADER_BYTES + 60),
@@ -70,22 +69,12 @@ const cases: readonly Case[] = [
     cut: true,
   },
   {
-    name: "the last frame rotted after a sync marker",
-    harm: (world, log) => {
-      world.tick(log, 30);
-      world.disk.flipBit(FIRST, (frames(world, FIRST).at(-2) as number) + FRAME_HEADER_BYTES + 60);
+    name: "the last frame rotted after its position was recorded",
+    harm: (world) => {
+      world.run();
+      world.disk.flipBit(FIRST, (frames(world, FIRST).at(-1) as number) + FRAME_HEADER_BYTES + 60);
     },
-    refusal:
-      /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: a frame cannot be read, but a later one at offset \d+ is intact/,
-  },
-  {
-    name: "the sync marker itself rotted",
-    harm: (world, log) => {
-      world.tick(log, 30);
-      world.disk.flipBit(FIRST, (frames(world, FIRST).at(-1) as number) + 20);
-    },
-    last: 9,
-    cut: true,
+    refusal: /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: the log ends before frame 4/,
   },
   {
     name: "a frame in the middle is damaged",
@@ -166,8 +155,8 @@ const cases: readonly Case[] = [
 test.each(cases)("recovery matrix: $name", ({ harm, last, refusal, cut }) => {
   const world = new World();
   const log = world.open();
-  for (const at of [1, 4, 7]) world.append(log, G1, entries(at, at + 2, 1), hardState(1, 1, 0));
   world.run();
+  for (const at of [1, 4, 7]) world.append(log, G1, entries(at, at + 2, 1), hardState(1, 1, 0));
   harm(world, log);
   world.disk.crash();
   if (refusal !== undefined) {
@@ -231,11 +220,10 @@ test("a crash while the first segments are made leaves an empty directory that s
     world.openLater(SMALL, {}, () => {
       ready = true;
     });
-    for (let i = seed % 5; i > 0; i -= 1) world.step();
+    for (let i = seed % 8; i > 0; i -= 1) world.step();
     world.disk.crash(seed % 2 === 0 ? "power" : "process");
-    const log = world.open();
     // A log whose first start never became ready may be created again. After a ready start it must be found.
-    if (ready) expect(log.created).toBe(false);
+    const log = world.open({ ...SMALL, mustExist: ready });
     world.append(log, G1, entries(1, 3, 1), hardState(1, 1, 0));
     world.disk.crash();
     expect(world.open().last(G1)).toBe(3);
@@ -254,7 +242,7 @@ test("leftovers in a recycled file are never read as records", () => {
     at += 5;
   }
   world.run();
-  expect(world.disk.paths().length).toBeLessThanOrEqual(4);
+  expect(world.segmentPaths().length).toBeLessThanOrEqual(4);
   const last = log.last(G1);
   world.disk.crash();
   const after = world.open();
@@ -294,7 +282,7 @@ test("a lost frame is noticed when a reused segment shows that it existed", () =
   for (let next = at + 1; log.stats.segments < 4; next += 5) world.append(log, G1, entries(next, next + 4, 1, 200));
   world.run();
   world.disk.crash();
-  for (const path of world.disk.paths()) {
+  for (const path of world.segmentPaths()) {
     if (new DataView(world.disk.bytes(path).buffer).getUint32(12, true) === 4) continue;
     const bytes = world.disk.bytes(path);
     bytes.fill(0, SEGMENT_HEADER_BYTES);

@@ -24,10 +24,14 @@ import {
 } from "./format.ts";
 import type { FrameLocation } from "./frames.ts";
 import { GroupState } from "./group.ts";
+import { POSITION_FILE, readPosition, type StoredPosition } from "./position.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
 
 /** Recovery keeps this many unused segment files, and deletes the others. */
 const LOG_FREE_SEGMENTS_MAX = 4;
+
+const LOST_FRAMES_ADVICE =
+  "Keep the directory and leave the node stopped. If other nodes have its shards, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory. If it has the only replica of a shard, `sherd export FILE --data DIRECTORY` saves what is left (docs/guide/runbook.md, The end of the log is lost).";
 
 type FoundSegment = SegmentHeader & { readonly path: string };
 
@@ -39,20 +43,37 @@ export interface Recovery {
   readonly firstLive: number;
   /** The location of the next frame. */
   readonly location: FrameLocation;
-  /** True if the directory had no WAL. */
-  readonly created: boolean;
+  readonly position: StoredPosition;
 }
 
 /**
  * Reads the WAL that an earlier process left. Only one write is ever in flight and a write is one frame, so only the
- * final frame can be torn. That frame was never acknowledged and is truncated. Every other inconsistency is corruption
- * and stops the start, because guessing could lose acknowledged writes.
+ * final frame can be torn. That frame is truncated, unless the durable position covers it. Every other inconsistency is
+ * corruption and stops the start, because guessing could lose acknowledged writes.
  *
- * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED.
+ * @throws SherdError SHERD_LOG_DAMAGED, SHERD_LOG_GAP, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED.
  */
-export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number): Recovery {
+export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number, mustExist: boolean): Recovery {
   disk.makeDirectory(directory);
-  const { files, recovered } = scan(env, disk, directory);
+  const { files, recovered, position, lostFrames } = scan(env, disk, directory);
+  if (mustExist && recovered.end === undefined) {
+    throw new SherdError("SHERD_LOG_GAP", `The write-ahead log is missing: ${directory}/ has no segment.`);
+  }
+  if (lostFrames !== undefined) throw new SherdError("SHERD_LOG_DAMAGED", lostFrames, { advice: LOST_FRAMES_ADVICE });
+  if (position.fileBytes !== undefined && position.blocks.includes(undefined)) {
+    coverageProbe("log: corrupt position rewritten");
+    env.log("warn", "the durable position of the write-ahead log is corrupt and is written again; check the disk", {
+      file: position.path,
+      intactBlocks: position.blocks.filter((frame) => frame !== undefined).length,
+    });
+  }
+  if (recovered.end?.isTorn === true) {
+    coverageProbe("log: torn final frame truncated");
+    env.log("warn", "truncating an incomplete frame at the end of the write-ahead log, beyond its durable position", {
+      file: recovered.end.path,
+      offset: recovered.location.start,
+    });
+  }
   if (files.corruptPath !== undefined) {
     env.log("warn", "a segment file has an unreadable header; no segment is missing, so the file is recycled", {
       file: files.corruptPath,
@@ -69,18 +90,38 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
   for (const segment of live) disk.sync(segment.path);
   const free = keepFree(disk, [...files.unused, ...released], segmentBytes);
   disk.sync(directory);
-  return { ...recovered, live, free, nextFile: files.nextFile };
+  return { ...recovered, live, free, nextFile: files.nextFile, position };
 }
 
-type Scanned = Pick<Recovery, "groups" | "firstLive" | "location" | "created">;
+interface Scanned extends Pick<Recovery, "groups" | "firstLive" | "location"> {
+  /** The file in which the WAL ends, and whether a part of a frame follows. Undefined if there is no segment. */
+  readonly end: { readonly path: string; readonly isTorn: boolean } | undefined;
+}
+
+interface Scan {
+  readonly files: SegmentFiles;
+  readonly recovered: Scanned;
+  readonly position: StoredPosition;
+  /** Describes the loss if the WAL ends before its durable position. The frames before the loss are intact. */
+  readonly lostFrames: string | undefined;
+}
 
 /** The part of `recover` that only reads. */
-export function scan(env: Env, disk: Disk, directory: string): { files: SegmentFiles; recovered: Scanned } {
+export function scan(env: Env, disk: Disk, directory: string): Scan {
+  const position = readPosition(disk, directory);
   const files = new SegmentFiles(env, disk, directory);
-  return {
-    files,
-    recovered: files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run(),
-  };
+  const recovered = files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run();
+  return { files, recovered, position, lostFrames: describeLostFrames(recovered, position) };
+}
+
+function describeLostFrames({ end, location }: Scanned, { path, frame }: StoredPosition): string | undefined {
+  if (frame < (end === undefined ? 1 : location.number)) return undefined;
+  coverageProbe("log: ends before its durable position");
+  const where =
+    end === undefined
+      ? "The log has no segment"
+      : `${end.path} at offset ${location.start}: the log ends before frame ${location.number}`;
+  return `${where}, but ${path} says that frame ${frame} was durable. Either the disk has lost data, or the files were copied while the node was running.`;
 }
 
 const firstSegmentNumber = (): number => 1 + counterStart("WAL segment", 8, 2 ** 31);
@@ -94,7 +135,7 @@ function emptyLog(files: SegmentFiles): Scanned {
     groups: new Map(),
     firstLive,
     location: { segmentNumber: firstLive, start: SEGMENT_HEADER_BYTES, number: 1 + counterStart("WAL frame", 500) },
-    created: true,
+    end: undefined,
   };
 }
 
@@ -124,6 +165,8 @@ class SegmentFiles {
   constructor(env: Env, disk: Disk, directory: string) {
     const header = new Uint8Array(SEGMENT_HEADER_BYTES);
     for (const name of disk.list(directory)) {
+      // This also skips the temporary file that an interrupted creation of the position's file leaves.
+      if (name.startsWith(POSITION_FILE)) continue;
       const number = segmentFileNumber(name);
       const path = `${directory}/${name}`;
       if (number === undefined) {
@@ -188,7 +231,7 @@ class Replay {
     this.#buffer = new Uint8Array(Math.max(...segments.map((segment) => segment.bytes)));
   }
 
-  run(): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
+  run(): Scanned {
     const firstLive = this.#findFirstLive();
     for (let segmentNumber = firstLive; ; segmentNumber += 1) {
       const segment = this.#segments.get(segmentNumber);
@@ -196,13 +239,14 @@ class Replay {
       const frames = this.#read(segment);
       const { at, ended } = this.#replaySegment(segment, frames);
       if (ended) continue;
+      const end = { path: segment.path, isTorn: frames.hasHeader(at) };
       this.#checkTail(segment, frames, at);
       for (const state of this.#groups.values()) clampCommit(state);
       return {
         groups: this.#groups,
         firstLive,
         location: { segmentNumber, start: at, number: this.#nextFrameNumber ?? 1 },
-        created: false,
+        end,
       };
     }
   }
@@ -313,13 +357,6 @@ class Replay {
     const later = frames.find(at);
     if (later !== undefined) {
       throw corruptionError(segment, at, `a frame cannot be read, but a later one at offset ${later} is intact.`);
-    }
-    if (frames.hasHeader(at)) {
-      coverageProbe("log: torn final frame truncated");
-      this.#env.log("warn", "truncating a torn write at the end of the write-ahead log; it was never acknowledged", {
-        file: segment.path,
-        offset: at,
-      });
     }
     // The reads below overwrite the buffer of `frames`, which must not be used from here on.
     for (const next of this.#segments.values()) {

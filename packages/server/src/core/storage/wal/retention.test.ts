@@ -23,7 +23,7 @@ test("unneeded segments are recycled, so the number of files does not grow", () 
   const truncated: number[] = [];
   const { world, log } = opened({ onTruncated: (_, at) => truncated.push(at) });
   fill(world, log, G1, 30, true);
-  expect(world.disk.paths().length).toBeLessThanOrEqual(4);
+  expect(world.segmentPaths().length).toBeLessThanOrEqual(4);
   expect(log.first(G1)).toBeGreaterThan(1000);
   expect(truncated.at(-1)).toBe(log.first(G1) - 1);
   expect(truncated).toEqual([...truncated].sort((a, b) => a - b));
@@ -179,7 +179,7 @@ test.each([true, false])("the log stays within its two files only if the disk is
     world.append(log, G1, entries(next, next, 1, 200), hardState(1, 1, next));
     log.tick();
   }
-  expect(world.disk.paths().length === 2).toBe(isFull);
+  expect(world.segmentPaths().length === 2).toBe(isFull);
   const kept = held(log, G1);
   world.disk.crash();
   expect(held(world.open(), G1).slice(-kept.length)).toEqual(kept);
@@ -328,9 +328,9 @@ test("a quiet log has its groups flushed and shrinks to two files, from which it
   log.release(G2, index(3), index(4));
   fill(world, log, G1, 4, false);
   world.tick(log, 10);
-  expect(world.disk.paths().length).toBeGreaterThanOrEqual(4);
+  expect(world.segmentPaths().length).toBeGreaterThanOrEqual(4);
   world.tick(log, QUIET_TICKS);
-  expect(world.disk.paths()).toHaveLength(2);
+  expect(world.segmentPaths()).toHaveLength(2);
   const { writes } = log.stats;
   world.tick(log, 100 * QUIET_TICKS);
   expect(log.stats.writes).toBe(writes);
@@ -352,7 +352,7 @@ test("a quiet log keeps the entries that a follower needs, and requests no usele
   expect(asked).toEqual([]);
   log.release(G1, log.last(G1), index(log.last(G1) + 1));
   world.tick(log, QUIET_TICKS);
-  expect(world.disk.paths()).toHaveLength(2);
+  expect(world.segmentPaths()).toHaveLength(2);
 });
 
 test("a log that is being written to keeps its unused files", () => {
@@ -365,7 +365,7 @@ test("a log that is being written to keeps its unused files", () => {
     log.release(G1, log.last(G1), index(next + 1));
     world.tick(log, 1);
   }
-  expect(world.disk.paths().length).toBeGreaterThanOrEqual(5);
+  expect(world.segmentPaths().length).toBeGreaterThanOrEqual(5);
 });
 
 test("a restart finds the files whose numbers have outgrown eight digits", () => {
@@ -375,6 +375,6 @@ test("a restart finds the files whose numbers have outgrown eight digits", () =>
   fill(world, log, G1, 3, false);
   const before = held(log, G1);
   world.close(log);
-  expect(world.disk.paths().join()).toContain("100000000.segment");
+  expect(world.segmentPaths().join()).toContain("100000000.segment");
   expect(held(world.open(), G1)).toEqual(before);
 });

@@ -56,7 +56,7 @@ test("an idle group that is too large to rewrite keeps the entries of its absent
 
 test("nodes that share a disk leave room on it, and give way when something else fills it", () => {
   const leaders = [new Leader(), new Leader(), new Leader()];
-  const files = (): number => leaders.reduce((sum, { world }) => sum + world.disk.paths().length, 0);
+  const files = (): number => leaders.reduce((sum, { world }) => sum + world.segmentPaths().length, 0);
   for (const capacity of [80, 40]) {
     for (let round = 0; round < 25; round += 1) {
       for (const leader of leaders) {
@@ -87,7 +87,7 @@ test("surplus files are deleted under load, and the rest is recovered", () => {
   expect(log.bytesFrom(G1, index(1))).toBeGreaterThan(19 * SEGMENT);
   log.pin(G1, undefined);
   leader.write(16);
-  expect(world.disk.paths()).toHaveLength(6);
+  expect(world.segmentPaths()).toHaveLength(6);
   world.disk.crash();
   const after = world.open();
   expect(held(after, G1)).toEqual(texts(entries(after.first(G1), log.last(G1), 1)));

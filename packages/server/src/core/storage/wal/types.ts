@@ -35,6 +35,8 @@ export interface LogHandler {
 export interface LogOptions {
   /** The directory of the segment files, relative to the disk's root. */
   readonly directory?: string;
+  /** The node has taken part in a cluster, so a missing WAL is refused instead of created. */
+  readonly mustExist?: boolean;
   readonly segmentBytes?: number;
   readonly frameBytesMax?: number;
   /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
@@ -88,8 +90,6 @@ export interface LogStats {
 
 /** The write-ahead log of a node, for all of its groups. */
 export interface Log {
-  /** True if the directory had no WAL. A node whose store has data must then refuse to start. */
-  readonly created: boolean;
   /** The groups as they were at startup. The map is not updated. */
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   /** Returns the index of the group's first retained entry. */
@@ -158,6 +158,6 @@ export interface Log {
   /** The size of all segments that are still needed. */
   readonly retainedBytes: number;
   readonly stats: LogStats;
-  /** Writes everything that was appended, and then closes the files. Reads in flight may never complete. */
+  /** Writes everything that was appended and its position, and closes the files. Reads in flight may never complete. */
   close(done: () => void): void;
 }

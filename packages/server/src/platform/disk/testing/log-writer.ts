@@ -14,6 +14,7 @@ const env = {
   monotonicMs: () => performance.now(),
   random32: () => Math.floor(Math.random() * 2 ** 32),
   checksum: crc32,
+  setTimer: (ms: number, done: () => void) => void setTimeout(done, ms),
   log: () => {},
   fatal: (error: Error): never => {
     throw error;

@@ -83,8 +83,9 @@ export class World {
       deflate: () => {
         throw new Error("the log does not compress");
       },
-      setTimer: () => {
-        throw new Error("the log sets no timers");
+      setTimer: (ms, done) => {
+        const process = this.disk.incarnation;
+        this.schedule(ms, () => process === this.disk.incarnation && done());
       },
       lz4: { compress: () => undefined, decompress: () => undefined },
       inflate: () => {
@@ -110,6 +111,10 @@ export class World {
       { onWritten: () => {}, onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {}, ...handler },
       ready,
     );
+  }
+
+  segmentPaths(): string[] {
+    return this.disk.paths().filter((path) => path.endsWith(".segment"));
   }
 
   /** Opens the log and waits until it is ready. */
