@@ -26,7 +26,7 @@ export const errorCatalogue = {
     "Start the node as the owner of its data directory. Alternatively, create the directory and give it, but not its parents, to the user that runs the node (chown -R USER DIRECTORY).",
   // --- The write-ahead log and the disk
   SHERD_LOG_DAMAGED:
-    "A record in the middle of the write-ahead log is corrupt. Keep the directory and leave the node stopped: the other nodes serve its shards. To restore the node, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
+    "A part of the write-ahead log is corrupt or lost. Keep the directory and leave the node stopped: the other nodes serve its shards. To restore the node, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_LOG_GAP:
     "Entries are missing between the stored data and the start of the write-ahead log. If the node is running, leave it running: it rebuilds the replica from the other nodes, which serve the shard meanwhile. If the node does not start, keep its directory, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_LOG_ENTRY_TOO_LARGE:
