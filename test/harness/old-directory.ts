@@ -23,12 +23,14 @@ export class OldDirectory {
   #httpPort = 0;
   #launcher: SherdProcess | undefined;
 
-  constructor(level: number) {
+  /** `source` is a level, or the name of another file in `test/e2e/data`. */
+  constructor(source: number | string) {
     onTestFinished(async () => {
       await this.stop();
       rmSync(this.path, { recursive: true, force: true });
     });
-    expect(spawnSync("tar", ["xzf", join(DATA, `level-${level}.tar.gz`), "-C", this.path]).status).toBe(0);
+    const name = typeof source === "number" ? `level-${source}` : source;
+    expect(spawnSync("tar", ["xzf", join(DATA, `${name}.tar.gz`), "-C", this.path]).status).toBe(0);
   }
 
   json<T>(name: string): T {
