@@ -189,6 +189,23 @@ test.each([
   expect(next.ask("GET n")).toEqual(["1"]);
 });
 
+test("a cancellation whose own outcome is unknown is repeated, and later writes wait for it", () => {
+  const { run, site, client, next } = start();
+  const zombie = site.delayRequest("old", () => client.send("SET k old"));
+  site.edit = (text) => text.replaceAll("SHERD.CANCEL", "LATER.CANCEL");
+  site.editReply = (text) => text.replaceAll("-ERR unknown command", "-INDETERMINATE");
+  run.runFor(250);
+  client.events!.onClose();
+  next.send("SET k new");
+  run.runFor(1_000);
+  expect([run.proxy.status.cancellations, next.replies]).toEqual([1, []]);
+  site.edit = site.editReply = undefined;
+  expect(next.take(1)).toEqual(["OK"]);
+  zombie.deliver();
+  run.runFor(500);
+  expect(next.ask("GET k")).toEqual(["new"]);
+});
+
 test("a write is cancelled in the shard to which its slot has moved", () => {
   const { run, site, client, next, admin } = start();
   const zombie = site.delayRequest("old", () => client.send("SET a old"));

@@ -99,6 +99,18 @@ test("the refusal of one attempt does not deny the effect of the other", () => {
   expect(client.take(1)[0]).toMatch(/^-INDETERMINATE/);
 });
 
+test("a hedge loses if its node refuses an earlier command of the transaction", () => {
+  const { run, site, client } = start();
+  client.ask("MULTI", "INCR earlier");
+  const first = site.delayRequest("later", () => client.send("INCR later"));
+  site.edit = (text) => text.replace("INCR\r\n$7\r\nearlier", "NONE\r\n$7\r\nearlier");
+  run.runFor(400);
+  first.deliver();
+  site.edit = first.delayed = undefined;
+  expect([client.take(1), client.ask("EXEC")]).toEqual([["QUEUED"], ["[1 1]"]]);
+  expect([run.proxy.counts.hedges > 0, run.proxy.counts.hedgesWon]).toEqual([true, 0]);
+});
+
 test("a refused first attempt waits for its hedge, and two refusals are final", () => {
   const { run, site, client } = start();
   for (const reply of ["-OOM no", "1"]) {

@@ -436,6 +436,16 @@ describe("leaders and sites", () => {
     expect([run.lanes.length, standby.direct().ask("MGET k n")]).toEqual([0, ["[standby nil]"]]);
   });
 
+  test("an open lane is not used once its leader reports a demotion, even if the home has not heard of it", () => {
+    const { run, site, client, k, leader } = start();
+    expect(run.trace(client, `INCR ${k}`)).toEqual(onLanes("1"));
+    // The space keeps the length of the reply.
+    site.editReply = (text, { host }) =>
+      host === leader ? text.replace('"isDemoted":false', '"isDemoted":true ') : text;
+    run.runFor(300);
+    expect(run.trace(client, `GET ${k}`)).toEqual(atHome("1"));
+  });
+
   test("lanes find the leaders if a node of 0.8.0 has listed the addresses in another order", () => {
     const site = shared();
     site.editReply = (text) => text.replace(/("addresses":\[)(\{.*?\}),(.*?)\]/, "$1$3,$2]");

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { groupId, latin1Bytes } from "../../../base/index.ts";
 import { testLua } from "../../scripting/testing/lua.ts";
-import { Entries, Replica } from "../testing/replica.ts";
+import { Entries, Replica, SLOT } from "../testing/replica.ts";
 import { patternOf } from "./key-patterns.ts";
 import { QueueReadAhead } from "./queue-read-ahead.ts";
 
@@ -111,6 +111,31 @@ test("jobs that are fetched ahead count no access, and large ones are fetched on
   expect(keyspace.cachedRow(3 as never, latin1Bytes("{ccg}job:61"))).toBeDefined();
   expect(keyspace.accessCountOf(latin1Bytes("{ccg}job:61"))).toBe(0);
   expect(world.store?.cacheBytes).toBeLessThan(60 * 100_000 + 10 * 2 ** 20);
+});
+
+test("no row stays pinned after it has been fetched ahead", () => {
+  const shard = new Shard([...JOB_HASHES, LIST]);
+  for (const _ of upTo(60)) shard.write(takeWith(LPOP));
+  const { keyspace, world } = shard.replica;
+  expect(keyspace.cachedRow(SLOT, latin1Bytes("{ccg}job:61"))).toBeDefined();
+  expect(world.store?.stats.pinnedBytes).toBe(0);
+});
+
+test("reading a queue's next ids counts neither an access nor a cache hit", () => {
+  const shard = new Shard([...JOB_HASHES, LIST]);
+  const { keyspace, world } = shard.replica;
+  const counts = () => [keyspace.accessCountOf(latin1Bytes("{ccg}wait")), world.store?.stats.cacheHits];
+  const run: (this: QueueReadAhead) => void = Reflect.get(QueueReadAhead.prototype, "run");
+  const [before, after]: [unknown[], unknown[]] = [[], []];
+  const spy = vi.spyOn(QueueReadAhead.prototype, "run").mockImplementation(function (this: QueueReadAhead) {
+    before.push(counts());
+    run.call(this);
+    after.push(counts());
+  });
+  onTestFinished(() => spy.mockRestore());
+  for (const _ of upTo(60)) shard.write(takeWith(LPOP));
+  expect(keyspace.cachedRow(SLOT, latin1Bytes("{ccg}job:61"))).toBeDefined();
+  expect(after).toEqual(before);
 });
 
 test("a warm shard watches no pop, and a cold one stops when its misses end", () => {
