@@ -13,7 +13,7 @@ jobs:
       matrix:
         part: [static, test, simulator, slow-unit, slow-e2e, timed]
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     container:
       image: node:20-bookworm # .ci/run installs Node 26 beside it.
       # The tests mount small file systems, create namespaces, and leave killed processes for init to reap.

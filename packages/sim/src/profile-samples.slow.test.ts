@@ -1,23 +1,15 @@
 /** One run of each profile whose other situations are in the long suites `simulated-*`. */
 import { expect, test } from "vitest";
 import { CUT_OFF } from "./cut-off/index.ts";
-import { FAULTY_DISKS } from "./faulty-disks/index.ts";
 import { IDLE_WORKERS } from "./idle-workers/index.ts";
 import { LAGGING_REPLICA } from "./lagging-replica/index.ts";
 import { LEADER_RETURN } from "./leader-return/index.ts";
-import { GROWTH, MACHINES, REPLICA_COUNT } from "./machines/index.ts";
 import { POOR_LINKS } from "./poor-links/index.ts";
-import { RESENDS } from "./resends/index.ts";
 import { runSeed } from "./run.ts";
 
 test.each([
-  { profile: MACHINES, seed: 1n, engine: "memory" },
-  { profile: REPLICA_COUNT, seed: 1n, engine: "memory" },
-  { profile: GROWTH, seed: 1n, engine: "memory" },
-  { profile: FAULTY_DISKS, seed: 5n },
   { profile: POOR_LINKS, seed: 8n },
   { profile: LAGGING_REPLICA, seed: 1n },
-  { profile: RESENDS, seed: 1n },
   { profile: LEADER_RETURN, seed: 3n, shards: 9 },
   { profile: IDLE_WORKERS, seed: 1n, shards: 1 },
   { profile: CUT_OFF, seed: 1n, shards: 1 },

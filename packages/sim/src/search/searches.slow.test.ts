@@ -4,9 +4,9 @@ import { ADMISSION_LIMITS } from "sherd/core/execution/admission";
 import { Task } from "sherd/core/execution/indexing";
 import { FINISH } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
-import { showReply } from "../../packages/sim/src/checkers/model/index.ts";
-import { CREATE, SearchScenario } from "../../packages/sim/src/testing/search-scenario.ts";
-import { RollingUpgrade } from "../../packages/sim/src/upgrade.ts";
+import { showReply } from "../checkers/model/index.ts";
+import { CREATE, SearchScenario } from "../testing/search-scenario.ts";
+import { RollingUpgrade } from "../upgrade.ts";
 
 const logTimeOf = (run: SearchScenario): number => run.host.node!.replicaOf(run.group)!.stateMachine.applied.logTimeMs;
 

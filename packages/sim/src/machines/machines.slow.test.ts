@@ -1,7 +1,7 @@
 /** Machines fail as a whole, also while the cluster grows or changes its number of replicas. */
 import { expect, test } from "vitest";
-import { GROWTH, MACHINES, REPLICA_COUNT, SITUATIONS } from "../../packages/sim/src/machines/index.ts";
-import { runSeed } from "../../packages/sim/src/run.ts";
+import { runSeed } from "../run.ts";
+import { GROWTH, MACHINES, REPLICA_COUNT, SITUATIONS } from "./index.ts";
 
 const violationOf = (seed: number, profile: string = MACHINES) =>
   runSeed({ seed: BigInt(seed), steps: 0, nodes: 3, shards: 2, profile, engine: "memory" }).violation;

@@ -5,13 +5,9 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { LEVELS, latin1Bytes } from "../../packages/server/src/core/base/index.ts";
-import { scaled } from "../../packages/server/src/core/base/testing/scale.ts";
-import {
-  Entries,
-  isAdmitted,
-  Replica,
-} from "../../packages/server/src/core/execution/state-machine/testing/replica.ts";
+import { LEVELS, latin1Bytes } from "../../../base/index.ts";
+import { scaled } from "../../../base/testing/scale.ts";
+import { Entries, isAdmitted, Replica } from "../testing/replica.ts";
 
 const EXTREMES = [
   ...[0n, -1n, 2n ** 31n, 2n ** 32n, 2n ** 48n, 2n ** 53n - 1n, 2n ** 53n, -(2n ** 53n), 2n ** 53n / 1000n].map(String),

@@ -1,7 +1,7 @@
 /** Messages that wait for a full link neither fail nor are sent twice. */
 import { expect, test } from "vitest";
-import { RESENDS, SITUATIONS } from "../../packages/sim/src/resends/index.ts";
-import { runSeed } from "../../packages/sim/src/run.ts";
+import { runSeed } from "../run.ts";
+import { RESENDS, SITUATIONS } from "./index.ts";
 
 test.each(SITUATIONS)("%s for a full link, and nothing fails or is sent twice", (situation) => {
   const seed = BigInt(SITUATIONS.indexOf(situation) + 1);

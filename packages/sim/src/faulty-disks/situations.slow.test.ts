@@ -1,9 +1,9 @@
 /** Leaders leave nodes whose disks are stuck or slow. */
 import { expect, test } from "vitest";
-import { FAULTY_DISKS, SITUATIONS } from "../../packages/sim/src/faulty-disks/index.ts";
-import { runSeed } from "../../packages/sim/src/run.ts";
-import { ask } from "../../packages/sim/src/testing/ask.ts";
-import { Scenario } from "../../packages/sim/src/testing/scenario.ts";
+import { runSeed } from "../run.ts";
+import { ask } from "../testing/ask.ts";
+import { Scenario } from "../testing/scenario.ts";
+import { FAULTY_DISKS, SITUATIONS } from "./index.ts";
 
 const SEED = 2_000n;
 const forever = (): number => Number.POSITIVE_INFINITY;

@@ -4,10 +4,10 @@ import { groupId } from "sherd/core/base";
 import { OK, type Reply } from "sherd/core/execution/commands";
 import { admitNode, drainNode, emptyMap, replaceNode } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
-import type { SimHost } from "../../packages/sim/src/node/index.ts";
-import { Scenario } from "../../packages/sim/src/testing/scenario.ts";
-import { ClientConnection } from "../../packages/sim/src/workload/connection.ts";
-import { parseMasters, parseScanReply } from "../../packages/sim/src/workload/master-scanner.ts";
+import type { SimHost } from "./node/index.ts";
+import { Scenario } from "./testing/scenario.ts";
+import { ClientConnection } from "./workload/connection.ts";
+import { parseMasters, parseScanReply } from "./workload/master-scanner.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, at) => `key${at}`).sort();
 

@@ -5,11 +5,11 @@ import { LocalIndex } from "sherd/core/execution/indexing";
 import { Extractor } from "sherd/core/search";
 import { SegmentFile } from "sherd/core/storage/store";
 import { expect, onTestFinished, test } from "vitest";
-import { patched } from "../../packages/sim/src/bugs/index.ts";
-import { NEARLY_FULL_BYTES } from "../../packages/sim/src/faults/disk-faults.ts";
-import { PlantedException } from "../../packages/sim/src/node/index.ts";
-import { leakOf } from "../../packages/sim/src/search/leaks.ts";
-import { CREATE, SearchScenario } from "../../packages/sim/src/testing/search-scenario.ts";
+import { patched } from "../bugs/index.ts";
+import { NEARLY_FULL_BYTES } from "../faults/disk-faults.ts";
+import { PlantedException } from "../node/index.ts";
+import { CREATE, SearchScenario } from "../testing/search-scenario.ts";
+import { leakOf } from "./leaks.ts";
 
 type Rows = ReadonlyMap<string, Uint8Array>;
 

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { scaled } from "../../packages/server/src/core/base/testing/scale.ts";
-import { type Command, checkKey, type Operation } from "../../packages/sim/src/checkers/index.ts";
-import { expiriesOf } from "../../packages/sim/src/checkers/models.ts";
-import { explainable, mutated, SUBJECTS } from "../../packages/sim/src/checkers/testing/arbitrary.ts";
+import { scaled } from "../../../server/src/core/base/testing/scale.ts";
+import { type Command, checkKey, type Operation } from "./index.ts";
+import { expiriesOf } from "./models.ts";
+import { explainable, mutated, SUBJECTS } from "./testing/arbitrary.ts";
 
-const directory = fileURLToPath(new URL("../../packages/sim/porcupine", import.meta.url));
+const directory = fileURLToPath(new URL("../../porcupine", import.meta.url));
 const HISTORIES = scaled(400);
 /** The same histories every time; large enough that the searches have to go back. */
 const SEED = 20_261_122;
@@ -67,6 +67,7 @@ test("Porcupine gives the same verdicts", { timeout: scaled(300_000) }, (context
   try {
     const porcupine = buildPorcupine(into);
     if ("missing" in porcupine) {
+      if (process.env["SHERD_REQUIRE_GO"] === "1") throw new Error(porcupine.missing);
       console.warn(`SKIPPED: the checkers are not compared with Porcupine. ${porcupine.missing}`);
       return context.skip(porcupine.missing);
     }

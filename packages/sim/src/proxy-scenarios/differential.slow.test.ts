@@ -1,18 +1,15 @@
 /** Random commands get the same replies through the proxy as directly, although replies are lost. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { scaled } from "../../packages/server/src/core/base/testing/scale.ts";
-import * as plain from "../../packages/server/src/core/execution/commands/testing/random-commands.ts";
-import { bloomFilters } from "../../packages/server/src/core/execution/commands/testing/random-filters.ts";
-import { json } from "../../packages/server/src/core/execution/commands/testing/random-json.ts";
-import {
-  groupsOfConsumers,
-  streams,
-} from "../../packages/server/src/core/execution/commands/testing/random-streams.ts";
-import { geo, hyperloglogs, sorting } from "../../packages/server/src/core/execution/commands/testing/random-types.ts";
-import * as values from "../../packages/server/src/core/execution/commands/testing/random-values.ts";
-import { LaneScenario, sharedSite } from "../../packages/sim/src/testing/lane-scenario.ts";
-import type { TestClient } from "../../packages/sim/src/testing/proxy-scenario.ts";
+import { scaled } from "../../../server/src/core/base/testing/scale.ts";
+import * as plain from "../../../server/src/core/execution/commands/testing/random-commands.ts";
+import { bloomFilters } from "../../../server/src/core/execution/commands/testing/random-filters.ts";
+import { json } from "../../../server/src/core/execution/commands/testing/random-json.ts";
+import { groupsOfConsumers, streams } from "../../../server/src/core/execution/commands/testing/random-streams.ts";
+import { geo, hyperloglogs, sorting } from "../../../server/src/core/execution/commands/testing/random-types.ts";
+import * as values from "../../../server/src/core/execution/commands/testing/random-values.ts";
+import { LaneScenario, sharedSite } from "../testing/lane-scenario.ts";
+import type { TestClient } from "../testing/proxy-scenario.ts";
 
 /**
  * The commands of the comparisons with Redis go to a node one by one, and through the proxy as one pipeline whose
