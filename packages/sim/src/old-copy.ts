@@ -1,12 +1,19 @@
 /**
  * Runs in which a node is restored from a volume snapshot of its last run. That can split a group's history, so the usual
  * checkers do not apply. A run checks instead that the copy is refused if a leader knows better, and that a split is
- * reported by a replica which keeps the acknowledged writes.
+ * reported, and that a replica keeps the acknowledged writes.
  */
 
-import { firstLevelOf, groupId, index, META_GROUP } from "sherd/core/base";
+import { firstLevelOf, groupId, index, META_GROUP, type ReplicaId } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
-import { comparisonOf, isRemoved, NEW_DIRECTORY, replaceAfter, requestCheck } from "sherd/core/replication/cluster";
+import {
+  comparisonOf,
+  isRemoved,
+  NEW_DIRECTORY,
+  POSSIBLE_SPLIT_ADVICE,
+  replaceAfter,
+  requestCheck,
+} from "sherd/core/replication/cluster";
 import type { Replica } from "sherd/core/replication/replica";
 import { Harness, KIB, NO_COMPARISON, namedSituation, type Setup } from "./harness.ts";
 import { reliableNetwork } from "./network/index.ts";
@@ -25,6 +32,7 @@ const LOST_WRITES_MAX = 10;
 const OLD_LEVEL = firstLevelOf("comparesHistories") - 1;
 const SHORT_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 32 * KIB, retainedBytesMax: 128 * KIB };
 const REPLACE_AFTER_MS = 10_000;
+const KEEPS_BOTH = "both sides of a split are kept";
 
 interface Situation {
   readonly what: string;
@@ -58,6 +66,7 @@ export const OLD_COPY_SITUATIONS: readonly Situation[] = [
   { what: "the leader offers a snapshot", play: (run) => run.splitAndTruncate(), hasShortLog: true },
   { what: "the intact replica has been replaced", play: (run) => run.splitAndReplace(false), nodes: 4 },
   { what: "the replaced replica restarts", play: (run) => run.splitAndReplace(true), nodes: 4 },
+  { what: "a restart has erased the evidence of a split", play: (run) => run.splitAndForget(), isBeforeUpgrade: true },
 ];
 
 /** Returns the number of operations. */
@@ -71,17 +80,22 @@ export function playOldCopy(world: World, options: DriverOptions): number {
 }
 
 const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
-/** Before the upgrade, a history is not stored, so a restart loses the checksums of the terms that a flush has reached. */
-function hasForgotten(host: SimHost, term: number): boolean {
-  const oldest = replicaOn(host)?.history.terms[0];
-  return oldest?.isPartial === true && oldest.term >= term;
-}
 
 const listsSplit = ({ node }: SimHost): boolean =>
   node !== undefined &&
   comparisonOf(node.map).mismatches.some(({ group, outcome }) => group === SHARD && outcome === "split");
 const reportsSplit = ({ node }: SimHost): boolean =>
   node?.inspect().problems.some(({ kind, text }) => kind === "replica-diverged" && text.includes("shard 1")) === true;
+const listsMismatch = ({ node }: SimHost): boolean =>
+  node !== undefined && comparisonOf(node.map).mismatches.length > 0;
+const asksOperator = ({ node }: SimHost): boolean =>
+  node?.inspect().problems.some(({ text }) => text.includes(POSSIBLE_SPLIT_ADVICE)) === true;
+
+function keepsRows(host: SimHost, id: ReplicaId | undefined): boolean {
+  const replica = replicaOn(host);
+  if (replica === undefined || replica.id !== id) return false;
+  return replica.corruption === undefined && replica.transfers.counts.installed === 0;
+}
 
 /** The side of a split that has the acknowledged writes, as it was before its node went down. */
 interface IntactSide {
@@ -104,6 +118,7 @@ class OldCopyRun extends Harness {
       ...(isBeforeUpgrade && {
         newDirectoryLevels: { ...NEW_DIRECTORY, directoryLevel: OLD_LEVEL, createdLevel: OLD_LEVEL },
         comparison: NO_COMPARISON,
+        mayDiffer: true,
       }),
       watch: () => NO_CHECKS,
       network: reliableNetwork(0.1, 1),
@@ -143,6 +158,18 @@ class OldCopyRun extends Harness {
     const leader = this.leaderOf(SHARD);
     leader.process?.crash("power");
     leader.start();
+    this.#write(1);
+    this.#rejoin(side);
+  }
+
+  /** Before the upgrade, a history is not stored, so a restart loses the checksums of the terms that a flush has reached. */
+  splitAndForget(): void {
+    const side = this.#fork("same", 4 * LOST_WRITES_MAX);
+    const running = this.others(side.intact);
+    for (const { process, store } of running) process?.run(() => store?.flushToTables(() => {}));
+    this.runFor(1_000);
+    this.#crashAll();
+    for (const host of running) host.start();
     this.#write(1);
     this.#rejoin(side);
   }
@@ -226,15 +253,18 @@ class OldCopyRun extends Harness {
     if (isHidden) this.world.coverage.count("old copy: indexes and terms hide the split");
     // Before the upgrade, nothing keeps such histories apart. Afterwards, the comparison must not rebuild either side.
     const mayMix = isHidden && !history.isExchanged;
-    if (mayMix && !this.#upgradeAndCompare(intact, replica.term)) return;
+    if (mayMix) {
+      this.#upgradeAndCompare();
+      this.waitUntil("a split is reported", () => hosts.some((one) => reportsSplit(one) || listsMismatch(one)));
+      if (!hosts.some(reportsSplit) && !hosts.some(listsSplit)) return this.#expectQuestion(replica.term);
+    }
     // If the intact node has the highest term, it leads, and the other two stop.
     this.waitUntil("a split is reported", () => hosts.some(reportsSplit));
     const reporter = hosts.find(reportsSplit) as SimHost;
     if (reporter === intact) this.#write(1);
     this.runFor(1_000);
-    const kept = replicaOn(intact);
-    if (kept?.id !== replica.id || kept.corruption !== undefined || kept.transfers.counts.installed > 0)
-      throw new Violation("both sides of a split are kept", `${intact.name} has given up its rows`);
+    if (!keepsRows(intact, replica.id)) throw new Violation(KEEPS_BOTH, `${intact.name} has given up its rows`);
+    const kept = replicaOn(intact) as Replica;
     if (!mayMix && kept.keys > acknowledged)
       throw new Violation("two histories are not mixed", `${kept.keys} keys instead of ${acknowledged}`);
     if (history.isExchanged && !hosts.some(({ node }) => node?.replicaOf(META_GROUP)?.hasDiverged))
@@ -244,20 +274,46 @@ class OldCopyRun extends Harness {
     this.waitUntil("a split is reported after a restart", () => reportsSplit(reporter));
   }
 
-  /** Returns false instead of comparing if the leader cannot reveal the split of `term` any more (docs/formats/levels.md). */
-  #upgradeAndCompare(intact: SimHost, term: number): boolean {
+  #upgradeAndCompare(): void {
     // A change of leader can reveal the split meanwhile. If two replicas stop, the shard has no leader any more.
     const hasQuorum = (): boolean => this.hosts.filter((host) => replicaOn(host)?.hasDiverged).length < 2;
     this.runFor(3_000);
     if (hasQuorum()) this.#onLeader((node) => node.finishUpgrade([]));
     this.runFor(3_000);
-    if (!hasQuorum()) return true;
-    if (!this.hosts.some(reportsSplit) && [intact, this.leaderOf(SHARD)].some((host) => hasForgotten(host, term))) {
-      this.world.coverage.count("old copy: a restart before the upgrade erases the evidence of a split");
-      return false;
+    if (hasQuorum()) this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
+  }
+
+  /** Further checks change nothing, although the operator has acknowledged the finding and the nodes have restarted. */
+  #expectQuestion(splitTerm: number): void {
+    if (this.hosts.every((host) => (replicaOn(host)?.history.terms[0]?.term ?? 0) < splitTerm))
+      throw new Violation("a split is reported", "no replica has stopped, although all histories reach the split");
+    this.world.coverage.count("old copy: a restart before the upgrade erases the evidence of a split");
+    const replicas = this.hosts.map((host) => replicaOn(host)?.id);
+    const expectKept = (): void => {
+      this.runFor(3_000);
+      const changed = this.hosts.find((host, at) => !keepsRows(host, replicas[at]));
+      if (changed !== undefined) throw new Violation(KEEPS_BOTH, `${changed.name} has given up its rows`);
+    };
+    for (let checks = 0; checks < 2; checks += 1) {
+      expectKept();
+      this.#crashAll();
+      for (const host of this.hosts) host.start();
+      this.runFor(3_000);
+      // An election can still reveal the split.
+      if (this.hosts.some(reportsSplit)) break;
+      this.#onLeader((node) =>
+        node.changeComparison(
+          (record) => ({ ...record, mismatches: [] }),
+          () => {},
+        ),
+      );
+      this.waitUntil("a mismatch can be acknowledged", () => !this.hosts.some(listsMismatch));
+      this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
+      this.waitUntil("a split is reported", () => this.hosts.some(listsMismatch));
     }
-    this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
-    return true;
+    expectKept();
+    if (!this.hosts.some((host) => asksOperator(host) || reportsSplit(host)))
+      throw new Violation("a split is reported", "no node says that both sides must be saved");
   }
 
   #onLeader(action: (node: Node) => void): void {

@@ -25,11 +25,19 @@ export const historyBugs: readonly Bug[] = [
   },
   {
     name: "split-rebuilt",
-    what: "the comparison takes one side of a split for a wrong replica",
+    what: "the comparison takes no notice of histories that contradict each other",
     make: () => omittingFrom(MessageTag.comparison),
     profile: OLD_COPY,
     situation: "two histories were mixed before the upgrade",
-    breaks: "the comparison finds equal replicas",
+    breaks: "a split is reported",
+  },
+  {
+    name: "partial-history-trusted",
+    what: "the comparison rebuilds a minority although the history is too short to rule out a split",
+    make: () => patched(LogHistory, () => ({ checksumBetween: () => 0 })),
+    profile: OLD_COPY,
+    situation: "a restart has erased the evidence of a split",
+    breaks: "both sides of a split are kept",
   },
   {
     name: "split-overwritten",

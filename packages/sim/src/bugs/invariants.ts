@@ -77,6 +77,7 @@ export const INVARIANTS = [
   "an old copy is refused",
   "at most one leader per term",
   "blocked clients get each element once",
+  "both sides of a split are kept",
   "collections and scripts behave as in Redis",
   "committed entries match",
   "corrupt replicas are rebuilt",

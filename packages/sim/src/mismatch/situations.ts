@@ -1,3 +1,4 @@
+import { LEVEL_NEWEST } from "sherd/core/base";
 import { acknowledgeMismatches } from "sherd/core/replication/cluster";
 import { namedSituation } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
@@ -10,6 +11,8 @@ export const MISMATCH = "mismatch";
 interface Situation {
   readonly what: string;
   readonly nodes?: number;
+  /** The cluster begins at the last level that does not store the histories of its logs. */
+  readonly isBeforeUpgrade?: true;
   readonly play: (run: MismatchRun) => void;
 }
 
@@ -26,14 +29,22 @@ export const MISMATCH_SITUATIONS: readonly Situation[] = [
   { what: "a crash during the repair does not prevent it", play: crashDuringRepair },
   { what: "a difference that is overwritten is reported, and nothing is rebuilt", play: overwritten },
   { what: "a wrong checksum is repaired, unless most replicas have one", play: wrongChecksums },
+  {
+    what: "a partial history prevents a rebuild until a check has passed",
+    isBeforeUpgrade: true,
+    play: partialHistory,
+  },
 ];
 
 /** Returns the number of operations. */
 export function playMismatch(world: World, options: DriverOptions): number {
-  const { nodes = 3, play } =
-    namedSituation(options, MISMATCH_SITUATIONS, ({ what }) => what) ??
-    (MISMATCH_SITUATIONS[Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))] as Situation);
-  const run = new MismatchRun(world, options, nodes);
+  const {
+    nodes = 3,
+    isBeforeUpgrade,
+    play,
+  } = namedSituation(options, MISMATCH_SITUATIONS, ({ what }) => what) ??
+  (MISMATCH_SITUATIONS[Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))] as Situation);
+  const run = new MismatchRun(world, options, nodes, isBeforeUpgrade);
   play(run);
   return run.operations;
 }
@@ -141,9 +152,7 @@ function interruptedCheck(run: MismatchRun): void {
   run.waitUntil("a check makes progress", () => run.progress.rows > 32);
   const { rows } = run.progress;
   // The progress must come from the rows, not from a replay of the log.
-  run.runFor(100);
-  for (const { process, store } of run.hosts) process?.run(() => store?.flushToTables(() => {}));
-  run.runFor(100);
+  run.flush();
   run.restart(...run.hosts);
   run.waitUntil("a check ends", () => {
     expectEqual("a check does not start again", run.progress.rows >= rows, true);
@@ -216,4 +225,38 @@ function wrongChecksums(run: MismatchRun): void {
   const ids = idsOf(run);
   flipOn(run.hosts);
   expectEqual("nothing changes without a majority", [idsOf(run), run.mismatches[1]?.outcome], [ids, "undecided"]);
+}
+
+function partialHistory(run: MismatchRun): void {
+  const restartFromRows = (): void => {
+    run.flush();
+    run.restart(...run.hosts);
+    run.awaitHealthy();
+  };
+  restartFromRows();
+  run.leader.process?.run(() => run.leader.node?.finishUpgrade([]));
+  run.waitUntil("the upgrade ends", () =>
+    run.hosts.every((host) => replicaOn(host)?.stateMachine.level === LEVEL_NEWEST),
+  );
+  const [wrong] = run.followers;
+  const ids = idsOf(run);
+  add25(run, wrong);
+  // A check that misses a replica does not pass, and neither does one that finds a difference.
+  run.runFor(500);
+  wrong.process?.crash("power");
+  run.runFor(3_000);
+  run.verify();
+  wrong.start();
+  run.awaitHealthy();
+  run.verify();
+  run.verify();
+  expectEqual("a partial history prevents a rebuild", idsOf(run), ids);
+  expectListed(run, "undecided", [wrong], [SUM]);
+  run.send("del", "sum");
+  run.verify();
+  restartFromRows();
+  add25(run, wrong);
+  run.verify();
+  expectEqual("a check that has passed allows a rebuild", run.mismatches.at(-1)?.outcome, "rebuilt");
+  expectRepaired(run, "get", "sum");
 }

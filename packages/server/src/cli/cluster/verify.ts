@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { firstLevelOf, META_GROUP } from "../../core/base/index.ts";
-import { describeMismatch, type Mismatch } from "../../core/replication/cluster/index.ts";
+import { describeMismatch, type Mismatch, POSSIBLE_SPLIT_ADVICE } from "../../core/replication/cluster/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
 import { formatNumber, print } from "../../terminal/output.ts";
 import {
@@ -65,6 +65,7 @@ async function verify(options: VerifyOptions): Promise<Outcome> {
     print(`MISMATCH ${mismatch.id} at ${new Date(mismatch.atMs).toISOString()}: ${describeMismatch(mismatch)}.`);
     for (const row of mismatch.rows) print(`  ${row}`);
     if (mismatch.file !== undefined) print(`  The nodes' versions are in ${mismatch.file} in their data directories.`);
+    if (mismatch.mayBeSplit === true) print(`  Keep those directories, and ${POSSIBLE_SPLIT_ADVICE}.`);
   }
   if (options.acknowledge !== true) {
     print(

@@ -53,8 +53,9 @@ function formerSourcesOf({ group, origin }: BaseGroup, map: ClusterMap): RowsOri
 /** A source that has left was not compared, and may have passed its rows on to the replica that differs. */
 function mismatchReason(rows: BaseGroup, map: ClusterMap): string | undefined {
   const { group, origin } = rows;
-  const concernsSource = ({ outcome, nodes }: Mismatch): boolean =>
+  const concernsSource = ({ outcome, nodes, mayBeSplit }: Mismatch): boolean =>
     !ROW_OUTCOMES.includes(outcome) ||
+    mayBeSplit === true ||
     origin === undefined ||
     origin.replicas.some(({ name }) => nodes.includes(name)) ||
     formerSourcesOf(rows, map).length > 0;

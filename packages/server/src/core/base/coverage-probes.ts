@@ -87,6 +87,7 @@ export const COVERAGE_PROBES = [
   "log: write hangs",
   "messages: part of a large message lost",
   "comparison: range compared",
+  "comparison: a split is not ruled out",
   "comparison: check complete",
   "comparison: check incomplete",
   "move: empty shard sealed",

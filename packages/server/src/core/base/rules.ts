@@ -318,6 +318,9 @@ const FIRST_LEVELS = {
   // Level 8: search
   /** The FT commands exist, and shards store the definitions of indexes beside the function libraries. */
   hasSearch: 8,
+  // Level 9: the comparison of replicas
+  /** The progress of a check records the term since which all replicas are known to have been equal. */
+  recordsEqualReplicas: 9,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -1,5 +1,5 @@
 import { LEVEL_NEWEST, META_GROUP } from "../../core/base/index.ts";
-import { describeMismatch } from "../../core/replication/cluster/index.ts";
+import { describeMismatch, type MismatchStatus, POSSIBLE_SPLIT_ADVICE } from "../../core/replication/cluster/index.ts";
 import { describeReplication } from "../../status/replication-summary.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
 import type { Finding } from "./api.ts";
@@ -139,15 +139,18 @@ function nodeFindings({ nodes, ok, comparison }: ClusterStatus): Finding[] {
 
 /** Without a majority the replicas still differ, so what clients read depends on the leader. */
 function mismatchFindings({ comparison }: ClusterStatus): Finding[] {
-  const distinct = new Map(comparison?.mismatches.map((one) => [describeMismatch(one), one.outcome]));
-  return [...distinct].map(([what, outcome]) => ({
-    severity: outcome === "undecided" || outcome === "split" ? "critical" : "warning",
+  const distinct = new Map(comparison?.mismatches.map((one) => [describeMismatch(one), one]));
+  return [...distinct].map(([what, mismatch]) => ({
+    severity: mismatch.outcome === "undecided" || mismatch.outcome === "split" ? "critical" : "warning",
     text: `A check of the replicas found that ${what}.`,
-    advice:
-      outcome === "split"
-        ? "Keep that node's directory. Save both sides, and choose one (docs/run/verify.md)."
-        : "The cause is a bug or bad hardware. `sherd cluster verify --list` shows the keys, and `--acknowledge` removes this message.",
+    advice: mismatchAdvice(mismatch),
   }));
+}
+
+function mismatchAdvice({ outcome, mayBeSplit }: MismatchStatus): string {
+  if (outcome === "split") return "Keep that node's directory. Save both sides, and choose one (docs/run/verify.md).";
+  if (mayBeSplit === true) return `Keep that node's directory, and ${POSSIBLE_SPLIT_ADVICE}.`;
+  return "The cause is a bug or bad hardware. `sherd cluster verify --list` shows the keys, and `--acknowledge` removes this message.";
 }
 
 function describeGroups(groups: readonly GroupSummary[], { coordinator }: ClusterStatus): string {

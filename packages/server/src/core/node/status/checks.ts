@@ -1,7 +1,12 @@
 /** The status of the comparison of replicas. */
 
 import { rulesAt } from "../../base/index.ts";
-import { type ClusterMap, comparisonOf, describeMismatch } from "../../replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  comparisonOf,
+  describeMismatch,
+  POSSIBLE_SPLIT_ADVICE,
+} from "../../replication/cluster/index.ts";
 import { nodeNamesOf } from "../../replication/comparison/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { CheckStatus, Problem } from "./model.ts";
@@ -19,9 +24,9 @@ export function lastCheckAgeOf(replicas: Iterable<Replica>, nowMs: number): numb
 }
 
 export function mismatchProblems(map: ClusterMap): Problem[] {
-  return [...new Set(comparisonOf(map).mismatches.map(describeMismatch))].map((what) => ({
-    kind: "replica-mismatch",
-    unready: false,
-    text: `${what}; see \`sherd cluster verify --list\``,
-  }));
+  const texts = comparisonOf(map).mismatches.map((one) => {
+    const advice = one.mayBeSplit === true ? `, and ${POSSIBLE_SPLIT_ADVICE}` : "";
+    return `${describeMismatch(one)}; see \`sherd cluster verify --list\`${advice}`;
+  });
+  return [...new Set(texts)].map((text) => ({ kind: "replica-mismatch", unready: false, text }));
 }

@@ -7,7 +7,7 @@ const MISMATCHES_MAX = 32;
 
 /**
  * - `rebuilt`: a majority agreed, and the other replicas were told to discard their rows.
- * - `undecided`: no majority agreed, so nothing was changed.
+ * - `undecided`: no majority agreed, or a split was not ruled out, so nothing was changed.
  * - `transient`: the difference was gone at the recheck, for example because a client had overwritten the key.
  * - `split`: the log of the named node contradicts that of its group. Its replica has stopped, and keeps its rows.
  */
@@ -24,6 +24,8 @@ export interface MismatchStatus {
   readonly nodes: readonly string[];
   /** True if the only finding is that rows fail their checksums. */
   readonly isCorruption: boolean;
+  /** Set if the outcome is `undecided` because the minority may have acknowledged writes that the majority lacks. */
+  readonly mayBeSplit?: true;
   /** The file in which each compared node has saved its version of the rows, relative to its data directory. */
   readonly file?: string | undefined;
   /** The number of older, unacknowledged mismatches for which the list had no room. Only its oldest entry has this. */
@@ -59,8 +61,8 @@ export const requestCheck =
 export const addMismatch =
   (found: Omit<Mismatch, "id">): ChangeComparison =>
   (record, id) => {
-    const identityOf = ({ group, outcome, nodes, rows }: typeof found): string =>
-      JSON.stringify([group, outcome, nodes, rows]);
+    const identityOf = ({ group, outcome, nodes, rows, mayBeSplit }: typeof found): string =>
+      JSON.stringify([group, outcome, nodes, rows, mayBeSplit]);
     const { mismatches } = record;
     const known = mismatches.find(
       (one) => (one.outcome === "undecided" || one.outcome === "split") && identityOf(one) === identityOf(found),
@@ -85,17 +87,23 @@ export const acknowledgeMismatches =
 
 export const toMismatchStatus = ({ rows: _rows, ...status }: Mismatch): MismatchStatus => status;
 
+/** What the operator should do about a mismatch with `mayBeSplit`. It is a clause without a full stop. */
+export const POSSIBLE_SPLIT_ADVICE =
+  "save both sides before you replace, add or remove a node (docs/run/verify.md#a-difference-that-may-be-a-split)";
+
 export function describeMismatch(mismatch: Omit<MismatchStatus, "id">): string {
   const { dropped } = mismatch;
   const note = dropped === undefined ? "" : ` (older mismatches dropped from the full list: ${dropped})`;
   return describeOutcome(mismatch) + note;
 }
 
-function describeOutcome({ group, outcome, nodes, isCorruption }: Omit<MismatchStatus, "id">): string {
+function describeOutcome({ group, outcome, nodes, isCorruption, mayBeSplit }: Omit<MismatchStatus, "id">): string {
   if (outcome === "split")
     return `the history of ${group === META_GROUP ? "the meta group" : `shard ${group}`} has split: the replica on ${nodes.join(", ")} has stopped, and keeps writes that the others lack`;
   const what = `shard ${group} had ${isCorruption ? "corrupt" : "differing"} rows on ${nodes.join(", ")}`;
   if (outcome === "rebuilt") return `${what}, so it is rebuilt there from the majority`;
+  if (mayBeSplit === true)
+    return `${what}; its history does not rule out a split, so nothing was changed, and either side may have writes that the other lacks`;
   if (outcome === "undecided") return `${what}; no majority of its replicas agreed, so nothing was changed`;
   return `${what}; the recheck found no difference, so nothing was changed`;
 }

@@ -35,6 +35,7 @@ export {
   describeMismatch,
   type Mismatch,
   type MismatchStatus,
+  POSSIBLE_SPLIT_ADVICE,
   requestCheck,
   toMismatchStatus,
 } from "./comparison.ts";

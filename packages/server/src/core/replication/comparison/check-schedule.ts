@@ -1,4 +1,4 @@
-import { coverageProbe, rulesAt } from "../../base/index.ts";
+import { coverageProbe, rulesAt, type Term, term as termOf } from "../../base/index.ts";
 import { CHECK_PROGRESS_CODEC, type CheckProgress, COMPARE_PROGRESS } from "../../execution/state-machine/index.ts";
 import { clusterSettingsOf, comparisonOf } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -16,6 +16,8 @@ const BACK_OFF_FACTOR = 4;
  * suspend the checks.
  */
 export const IDLE_STORE_WAIT_MS = 30_000;
+
+const NO_TERM: Term = termOf(0);
 
 const isRequested = ({ request, endedRequest }: CheckProgress): boolean => request > endedRequest;
 
@@ -107,6 +109,7 @@ export class CheckSchedule {
       next: FIRST_POSITION,
       rows: 0,
       missed: [],
+      equalSoFarTerm: rulesAt(level).recordsEqualReplicas ? term : NO_TERM,
     };
   }
 
@@ -136,11 +139,13 @@ export class CheckSchedule {
 
   #advance(progress: CheckProgress, tally: Tally): CheckProgress {
     const missed = [...new Set([...progress.missed, ...tally.missing()])];
-    const advanced = { ...progress, missed, rows: progress.rows + tally.rows, next: tally.end };
+    const equalSoFarTerm = missed.length === 0 && !tally.isMismatch ? progress.equalSoFarTerm : NO_TERM;
+    const advanced = { ...progress, missed, equalSoFarTerm, rows: progress.rows + tally.rows, next: tally.end };
     if (tally.end !== END_POSITION) return advanced;
     coverageProbe(missed.length === 0 ? "comparison: check complete" : "comparison: check incomplete");
     const endedAtMs = this.#services.clock.timeMs();
     const completeAtMs = missed.length === 0 ? endedAtMs : progress.completeAtMs;
-    return { ...advanced, next: undefined, endedRequest: progress.request, endedAtMs, completeAtMs };
+    const equalTerm = equalSoFarTerm === NO_TERM ? progress.equalTerm : equalSoFarTerm;
+    return { ...advanced, next: undefined, endedRequest: progress.request, endedAtMs, completeAtMs, equalTerm };
   }
 }

@@ -12,6 +12,8 @@
  * - A replica that does not answer is not checked. It never counts as equal.
  * - A replica discards its rows only if a majority of all voters agrees against it in a recheck, it has saved the rows
  *   that differ, and the cluster map lists the mismatch.
+ * - An intact replica discards its rows only if the histories prove that all have applied the same log since they were
+ *   last equal. Otherwise the operator decides.
  *
  * It does not rebuild replicas: the membership controller replaces any replica that has discarded its rows. It cannot
  * see a mistake that all replicas make, and does not cover the meta group.

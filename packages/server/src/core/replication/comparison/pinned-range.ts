@@ -1,4 +1,4 @@
-import { DATABASES, SherdError } from "../../base/index.ts";
+import { DATABASES, SherdError, term } from "../../base/index.ts";
 import type { ComparedRange } from "../../execution/state-machine/index.ts";
 import type { Keyspace, PinnedRows, RawRows } from "../../storage/store/index.ts";
 import type { ComparisonAnswer, ComparisonRequest } from "../messages/index.ts";
@@ -9,6 +9,11 @@ import { costOf } from "./row-hash.ts";
 import { type ReadRows, scanRange } from "./row-scan.ts";
 import { collectRows, describeRow, markRebuilt, savedFileOf, writeRows } from "./saved-rows.ts";
 import type { ComparisonServices, Task } from "./types.ts";
+
+/** Covers the log since all replicas were last known to be equal: at a check, or else at the group's bootstrap. */
+function historyChecksumOf({ history, stateMachine }: ReplicaView): number | undefined {
+  return history.checksumBetween(stateMachine.comparison?.progress.equalTerm ?? term(0), stateMachine.applied.index);
+}
 
 /**
  * One replica's side of the comparison of one range. It pins the rows when it is created, but reads them only when the
@@ -23,6 +28,7 @@ export class PinnedRange {
   readonly #databases: readonly number[];
   readonly #writtenBytes: number;
   readonly #term: number;
+  readonly #historyChecksum: number | undefined;
   /** The answer to each kind of request that has arrived. */
   readonly #answers: Map<ComparisonRequest["kind"], ComparisonAnswer> = new Map();
   #task: Task | undefined;
@@ -40,6 +46,7 @@ export class PinnedRange {
     this.#throttle = throttle;
     this.#replica = replica;
     this.#term = replica.term;
+    this.#historyChecksum = range.to === undefined ? undefined : historyChecksumOf(replica);
     this.#keyspace = replica.keyspace;
     this.#databases = Array.from({ length: DATABASES }, (_, at) => replica.stateMachine.keyspace.database(at).number);
     this.#writtenBytes = services.store.stats.engineWrittenBytes;
@@ -96,7 +103,7 @@ export class PinnedRange {
     const digest = yield* scanRange(this.#read, this.range, (_database, _row, rowHash) => {
       if (rowHashes.length < ROW_HASHES_MAX) rowHashes.push(rowHash);
     });
-    return { kind: "hashed", ...digest, rowHashes };
+    return { kind: "hashed", ...digest, rowHashes, historyChecksum: this.#historyChecksum };
   }
 
   *#save(rowHashes: readonly number[], atMs: number): Task<ComparisonAnswer> {

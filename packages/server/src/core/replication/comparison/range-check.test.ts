@@ -12,7 +12,14 @@ function compare(digests: Partial<RangeDigest>[], lost?: number): { outcomes: st
   const discarded: number[] = [];
   const answer = ({ replica, body }: ComparisonMessage): ComparisonAnswer => {
     if (body.kind === "hash")
-      return { kind: "hashed", hash: 1, rows: 1, end: END_POSITION, ...(replica === 3 && digests.shift()) };
+      return {
+        kind: "hashed",
+        hash: 1,
+        rows: 1,
+        end: END_POSITION,
+        historyChecksum: 1,
+        ...(replica === 3 && digests.shift()),
+      };
     if (body.kind === "discard") discarded.push(replica);
     return body.kind === "save" && replica !== lost ? { kind: "saved", rows: [] } : { kind: "lost" };
   };
@@ -52,6 +59,19 @@ test.each([
   ["the minority could not save its rows", 3, { outcomes: ["undecided"], discarded: [] }],
 ])("the outcome of a confirmed difference if %s", (_, lost, expected) => {
   expect(compare([{ hash: 2 }, { hash: 2 }], lost)).toEqual(expected);
+});
+
+test.each([
+  ["does not reach back far enough, or is not reported", undefined],
+  ["is that of another log", 2],
+])("a minority is kept if its history %s", (_, historyChecksum) => {
+  const digest = { hash: 2, historyChecksum };
+  expect(compare([digest, digest])).toEqual({ outcomes: ["undecided"], discarded: [] });
+});
+
+test("rows that fail their checksums are rebuilt whatever the history", () => {
+  const digest = { corruption: "checksum", historyChecksum: undefined } as const;
+  expect(compare([digest, digest])).toEqual({ outcomes: ["rebuilt"], discarded: [3] });
 });
 
 test("a wrong checksum that is gone at the recheck is listed", () => {

@@ -116,6 +116,10 @@ export class RangeCheck {
     const majority = tally.majority();
     if (majority === undefined)
       return (yield* this.#record(tally, { ...found, outcome: "undecided" })) ? tally : undefined;
+    if (tally.mayBeSplit) {
+      coverageProbe("comparison: a split is not ruled out");
+      return (yield* this.#record(tally, { ...found, outcome: "undecided", mayBeSplit: true })) ? tally : undefined;
+    }
     // A replica of the majority that has not answered may have lost its rows. One of the minority would not obey.
     const hasSaved = (one: ReplicaId): boolean => saved.has(one);
     const canRebuild = majority.every(hasSaved) && tally.suspects().some(hasSaved);
@@ -127,7 +131,7 @@ export class RangeCheck {
   }
 
   /** Returns whether the cluster map now lists the mismatch. */
-  *#record(tally: Tally, found: Pick<Mismatch, "outcome" | "atMs" | "rows" | "file">): Task<boolean> {
+  *#record(tally: Tally, found: Pick<Mismatch, "outcome" | "atMs" | "rows" | "file" | "mayBeSplit">): Task<boolean> {
     const { env, mapChanges } = this.#services;
     const { group } = this.replica;
     const mismatch = { ...found, group, nodes: this.#namesOf(tally.suspects()), isCorruption: !tally.hasDifference };

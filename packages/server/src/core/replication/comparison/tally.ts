@@ -28,6 +28,15 @@ export class Tally {
     return this.hasDifference || this.equalSets.flat().length < this.digests.size;
   }
 
+  /**
+   * Whether intact replicas differ, and their histories do not prove that they have applied the same log. The minority
+   * may then be the side that has the acknowledged writes. Only a recheck can tell.
+   */
+  get mayBeSplit(): boolean {
+    const checksums = new Set(this.equalSets.flat().map((replica) => this.digests.get(replica)?.historyChecksum));
+    return this.hasDifference && (checksums.size > 1 || checksums.has(undefined));
+  }
+
   /** All rows before this position were compared. */
   get end(): RowPosition {
     return [...this.digests.values()].reduce((lowest, { end }) => (end < lowest ? end : lowest), END_POSITION);

@@ -13,6 +13,8 @@ export interface RangeDigest {
   readonly corruption?: "checksum" | "unreadable" | undefined;
   /** The hash of each row. Only a recheck has them. */
   readonly rowHashes?: readonly number[] | undefined;
+  /** The checksum of the log since the replicas were last equal. Only a recheck has it, if the history reaches that far. */
+  readonly historyChecksum?: number | undefined;
 }
 
 /** The leader's requests to a replica. They may be lost or repeated. */
@@ -45,7 +47,13 @@ const BODIES: Readonly<Record<ComparisonMessage["body"]["kind"], Check>> = {
   discard: objectWith({}),
   working: objectWith({}),
   lost: objectWith({}),
-  hashed: objectWith({ hash: isCount, rows: isCount, end: isText, rowHashes: optional(listOf(isCount)) }),
+  hashed: objectWith({
+    hash: isCount,
+    rows: isCount,
+    end: isText,
+    rowHashes: optional(listOf(isCount)),
+    historyChecksum: optional(isCount),
+  }),
   saved: objectWith({ rows: listOf(isText) }),
 };
 

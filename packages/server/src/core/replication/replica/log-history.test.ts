@@ -54,6 +54,26 @@ test.each([
 ])("logs have split if %s", (_, entries) => {
   const [one, other] = [historyOf(entriesOf([2, 2, 2])), historyOf(entries)];
   expect([one.contradicts(other), other.contradicts(one)]).toEqual([true, true]);
+  const whole = historyOf(entriesOf([2, 2, 2, 2, 4]));
+  expect(other.checksumBetween(term(1), index(6))).not.toBe(whole.checksumBetween(term(1), index(6)));
+});
+
+test("a span has a checksum only if the history has all its terms, and later entries do not change it", () => {
+  const log = entriesOf([2, 2, 3, 3, 3, 3, 4]);
+  const [whole, restarted] = [historyOf(log), historyOf([])];
+  restarted.load({ system: () => undefined }, log[1] as Entry);
+  for (const entry of log.slice(2, 4)) restarted.append(entry);
+  expect(restarted.checksumBetween(term(1), index(5))).toBeUndefined();
+  expect(restarted.checksumBetween(term(2), index(5))).toBe(whole.checksumBetween(term(2), index(5)));
+  expect(whole.checksumBetween(term(1), index(5))).toBeTypeOf("number");
+});
+
+test("a history is complete although the rows of a group's first entry have none", () => {
+  const log = entriesOf([2, 2, 2]);
+  const restarted = historyOf([]);
+  restarted.load({ system: () => undefined }, log[0] as Entry);
+  for (const entry of log.slice(1)) restarted.append(entry);
+  expect(restarted.terms).toEqual(historyOf(log).terms);
 });
 
 test("a long term takes few checksums, and old terms are forgotten", () => {
@@ -63,6 +83,7 @@ test("a long term takes few checksums, and old terms are forgotten", () => {
   const history = historyOf(entriesOf(Array.from({ length: 2 * HISTORY_TERMS_MAX }, (_, at) => at + 2)));
   expect(history.terms).toHaveLength(HISTORY_TERMS_MAX);
   expect(history.contradicts(historyOf(entriesOf([2, 3])))).toBe(false);
+  expect(history.checksumBetween(term(1), history.committed)).toBeUndefined();
 });
 
 test("the row has its documented format, and is written only when it has changed", () => {

@@ -13,7 +13,7 @@ import {
   type HistorySummary,
   type TermRecord,
 } from "../../execution/state-machine/index.ts";
-import { type Entry, EntryKind } from "../../raft/index.ts";
+import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 
 const ROW = "terms";
@@ -26,6 +26,20 @@ const haveDifferentLeaders = (one: TermRecord, other: TermRecord): boolean =>
   !one.isPartial &&
   !other.isPartial &&
   (one.first !== other.first || one.checksums.some((checksum, at) => checksum !== (other.checksums[at] ?? checksum)));
+
+const truncated = (terms: readonly TermRecord[], last: number): TermRecord[] =>
+  terms
+    .filter(({ first }) => first <= last)
+    .map((record) => ({ ...record, checksums: record.checksums.filter((_, at) => record.first + 2 ** at <= last) }));
+
+/**
+ * What a position alone says about its log. A new group can be flushed after its first leader's no-op, before it has
+ * reached the level that stores histories. Nothing of that log is unknown.
+ */
+function historyAt({ term, index: first }: AppliedPosition): TermRecord[] {
+  const record = { term, first, isPartial: true, checksums: [] };
+  return first === BOOTSTRAP.index + 1 ? [...historyAt(BOOTSTRAP), { ...record, isPartial: false }] : [record];
+}
 
 /** Follows the log of one replica. `load` must be called first. */
 export class LogHistory implements HistorySummary {
@@ -44,8 +58,7 @@ export class LogHistory implements HistorySummary {
     const row = keyspace.system(ROW);
     this.terms = row === undefined ? [] : decodeTerms(new ByteReader(row));
     this.#truncateAfter(applied.index);
-    if (this.terms.at(-1)?.term !== applied.term)
-      this.terms = [{ term: applied.term, first: applied.index, isPartial: true, checksums: [] }];
+    if (this.terms.at(-1)?.term !== applied.term) this.terms = historyAt(applied);
     this.committed = applied.index;
   }
 
@@ -87,10 +100,22 @@ export class LogHistory implements HistorySummary {
     return this.terms.some((record) => haveDifferentLeaders(record, records.get(record.term) ?? record));
   }
 
+  /**
+   * Returns a checksum of the log from the end of term `since` up to the index `last`, or undefined if the history does
+   * not reach back that far. Two logs with the same checksum have not split in that span.
+   */
+  checksumBetween(since: Term, last: Index): number | undefined {
+    // No entry precedes the bootstrap, and only the oldest record can be partial.
+    const skipped = Math.max(since, BOOTSTRAP.term);
+    if ((this.terms[0]?.term ?? Number.POSITIVE_INFINITY) > skipped) return undefined;
+    const later = this.terms.filter(({ term }) => term > skipped);
+    const out = new ByteWriter(256);
+    encodeTerms(out, truncated(later, last));
+    return this.#env.checksum(out.view());
+  }
+
   #truncateAfter(last: number): void {
     this.#last = last;
-    this.terms = this.terms
-      .filter(({ first }) => first <= last)
-      .map((record) => ({ ...record, checksums: record.checksums.filter((_, at) => record.first + 2 ** at <= last) }));
+    this.terms = truncated(this.terms, last);
   }
 }

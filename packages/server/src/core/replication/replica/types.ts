@@ -201,6 +201,7 @@ export interface ReplicaView {
   readonly stopped: SherdError | undefined;
   readonly keyspace: Keyspace;
   readonly stateMachine: StateMachine;
+  readonly history: { checksumBetween(since: Term, last: Index): number | undefined };
   /** The applied index up to which the store has flushed the rows. */
   readonly durable: Index;
   readonly clusterSnapshots: ClusterSnapshotPins;

@@ -5,6 +5,8 @@ import {
   latin1Bytes,
   type ReplicaId,
   replicaId,
+  type Term,
+  term,
 } from "../../../base/index.ts";
 import { bulkText, integer, OK } from "../../commands/index.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
@@ -41,6 +43,10 @@ export interface CheckProgress {
   /** The Unix times at which the last check and the last complete check have ended, or 0. */
   readonly endedAtMs: number;
   readonly completeAtMs: number;
+  /** The term in which the check began, for as long as all voters have been equal in all its ranges. Otherwise 0. */
+  readonly equalSoFarTerm: Term;
+  /** The term in which the last check began that has found all voters equal in all rows, or 0. */
+  readonly equalTerm: Term;
 }
 
 const NEVER_CHECKED: CheckProgress = {
@@ -51,6 +57,8 @@ const NEVER_CHECKED: CheckProgress = {
   endedRequest: 0,
   endedAtMs: 0,
   completeAtMs: 0,
+  equalSoFarTerm: term(0),
+  equalTerm: term(0),
 };
 
 const writePosition = (out: ByteWriter, position: RowPosition): void => out.block(latin1Bytes(position));
@@ -72,10 +80,12 @@ export const COMPARED_RANGE_CODEC: Codec<ComparedRange> = codec(
 );
 
 export const CHECK_PROGRESS_CODEC: Codec<CheckProgress> = codec<CheckProgress>(
-  (out, { request, rows, endedRequest, endedAtMs, completeAtMs, next, missed }) => {
+  (out, { request, rows, endedRequest, endedAtMs, completeAtMs, next, missed, equalSoFarTerm, equalTerm }) => {
     for (const field of [request, rows, endedRequest, endedAtMs, completeAtMs]) out.u64(field);
     writeOptional(out, next, writePosition);
     writeList(out, missed, (_, replica) => out.u64(replica));
+    // Both are 0 without the rule `recordsEqualReplicas`, so the older levels keep their format.
+    if (equalSoFarTerm !== 0 || equalTerm !== 0) for (const field of [equalSoFarTerm, equalTerm]) out.u64(field);
   },
   (input) => ({
     request: input.u64(),
@@ -85,6 +95,8 @@ export const CHECK_PROGRESS_CODEC: Codec<CheckProgress> = codec<CheckProgress>(
     completeAtMs: input.u64(),
     next: readOptional(input, readPosition),
     missed: readList(input, () => replicaId(input.u64())),
+    equalSoFarTerm: term(input.remaining > 0 ? input.u64() : 0),
+    equalTerm: term(input.remaining > 0 ? input.u64() : 0),
   }),
 );
 
