@@ -23,3 +23,4 @@ pub const SET_VOTE_ONLY: u8 = 20;
 pub const PROPOSE_EXTERNAL: u8 = 21;
 pub const STEP_EXTERNAL: u8 = 22;
 pub const PAYLOADS_ADDED: u8 = 23;
+pub const RELEASE: u8 = 24;

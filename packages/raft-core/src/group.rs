@@ -90,9 +90,11 @@ impl Group {
         settings: &Settings,
         storage: impl FnOnce(GroupStart) -> GroupStorage,
     ) -> Self {
-        let config = raft_config(settings, replica, start.applied);
-        let raw_node =
+        // raft-rs delivers the entries after the applied index of its configuration. The true applied index may be lower.
+        let (config, applied) = (raft_config(settings, replica, start.delivered()), start.applied);
+        let mut raw_node =
             RawNode::new(&config, storage(start), &host::logger(id)).expect("a group starts from a valid state");
+        raw_node.raft.raft_log.applied = applied;
         // The initial role is not reported, because the host knows the state from which it opened the group.
         let reported_role = (raw_node.raft.state, raw_node.raft.leader_id, raw_node.raft.term);
         let submitted_term_and_vote = (raw_node.raft.term, raw_node.raft.vote);
@@ -388,6 +390,12 @@ impl Group {
     pub fn truncated(&mut self, index: u64) {
         assert!(index <= self.raw_node.raft.raft_log.applied, "only applied entries are truncated");
         self.raw_node.mut_store().truncate(index);
+    }
+
+    /// Frees the entries up to `index`, which the host has received as committed, although it has not applied them.
+    pub fn release(&mut self, index: u64) {
+        assert!(index <= self.raw_node.raft.raft_log.committed, "only committed entries are released");
+        self.raw_node.mut_store().free_up_to(index);
     }
 
     /// Frees applied entries. Unless `all` is set, a leader keeps those that it still has to send to slightly lagging

@@ -140,6 +140,10 @@ impl Node {
                 let index = reader.u64();
                 self.with_group(id, events, |group, _| group.truncated(index));
             }
+            commands::RELEASE => {
+                let index = reader.u64();
+                self.with_group(id, events, |group, _| group.release(index));
+            }
             commands::TRANSFER_LEADER => {
                 let to = reader.u64();
                 self.with_group(id, events, |group, _| group.transfer_leader(to));

@@ -1,5 +1,6 @@
 //! Implements raft-rs' `Storage` for one group. The host has the whole log on disk. This storage holds the terms of
-//! all entries, but only the tail of the log itself: the unapplied entries and a few recently applied ones.
+//! all entries, but only the tail of the log itself: the unapplied entries and a few recently applied ones. A host that
+//! lags in applying releases the committed entries that it has received, and reads them back from its disk.
 //!
 //! `term()` never needs the host. If raft-rs needs older entries to send an append, `entries()` records them in
 //! `Needed`, and the host later provides them in `fetched`. Entries that were truncated from the log are reported as
@@ -9,7 +10,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
+use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot, SnapshotMetadata};
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
 use crate::payloads::{payload_length, PayloadRefCounts};
@@ -46,6 +47,8 @@ pub struct GroupStart {
     truncated: Position,
     term_runs: VecDeque<TermRun>,
     last: u64,
+    last_freed_change: u64,
+    /// The tail of the log. The host has the earlier unapplied entries, which are all committed.
     entries: VecDeque<Entry>,
 }
 
@@ -57,21 +60,25 @@ impl GroupStart {
         let truncated = Position { index: reader.u64(), term: reader.u64() };
         let term_runs = (0..reader.u32()).map(|_| TermRun { first: reader.u64(), term: reader.u64() }).collect();
         let last = reader.u64();
+        let last_freed_change = reader.u64();
         let entries: VecDeque<Entry> = reader.entries().into();
-        let start = GroupStart { hard_state, conf_state, applied, truncated, term_runs, last, entries };
+        let start =
+            GroupStart { hard_state, conf_state, applied, truncated, term_runs, last, last_freed_change, entries };
         start.check();
         start
+    }
+
+    /// Returns the index after which entries are delivered as committed.
+    pub fn delivered(&self) -> u64 {
+        self.last - self.entries.len() as u64
     }
 
     fn check(&self) {
         let commit = self.hard_state.commit;
         assert!(self.truncated.index <= self.applied, "truncated <= applied");
         assert!(self.applied <= commit && commit <= self.last, "applied <= commit <= last");
-        assert_eq!(
-            self.applied + self.entries.len() as u64,
-            self.last,
-            "all entries after the applied index are given"
-        );
+        assert!(self.applied + self.entries.len() as u64 <= self.last, "no applied entry is given");
+        assert!(self.delivered() <= commit, "all entries after the commit index are given");
         let first_run = self.term_runs.front().map_or(self.last + 1, |run| run.first);
         assert_eq!(first_run, self.truncated.index + 1, "the term runs cover the retained log");
         let members = self.conf_state.voters.len() + self.conf_state.learners.len();
@@ -88,8 +95,10 @@ pub struct GroupStorage {
     /// The terms of the entries in (truncated, last].
     term_runs: VecDeque<TermRun>,
     last: u64,
-    /// The tail of the log, up to `last`. It includes at least all unapplied entries.
+    /// The tail of the log, up to `last`. It includes at least the entries that the host has not received as committed.
     entries: VecDeque<Entry>,
+    /// The index of the last membership change before `entries`, or 0.
+    last_freed_change: u64,
     /// The bytes of `entries`.
     bytes: usize,
     /// The bytes of the entries that all groups of the node hold in memory.
@@ -104,11 +113,13 @@ pub struct GroupStorage {
 
 impl GroupStorage {
     pub fn new(start: GroupStart, held_bytes: Rc<Cell<usize>>, payload_refs: Rc<RefCell<PayloadRefCounts>>) -> Self {
+        let delivered = start.delivered();
         let mut storage = GroupStorage {
             initial: RaftState { hard_state: start.hard_state, conf_state: start.conf_state },
             truncated: start.truncated,
+            last: delivered,
             term_runs: start.term_runs,
-            last: start.applied,
+            last_freed_change: start.last_freed_change,
             entries: VecDeque::new(),
             bytes: 0,
             held_bytes,
@@ -162,6 +173,9 @@ impl GroupStorage {
     pub fn free_up_to(&mut self, up_to: u64) {
         while self.first_in_memory() <= up_to && !self.entries.is_empty() {
             let entry = self.entries.pop_front().expect("not empty");
+            if entry.get_entry_type() != EntryType::EntryNormal {
+                self.last_freed_change = entry.index;
+            }
             self.uncount(&entry);
         }
     }
@@ -186,6 +200,7 @@ impl GroupStorage {
     /// A snapshot replaces the whole log.
     pub fn reset(&mut self, snapshot: &SnapshotMetadata) {
         self.free_up_to(self.last);
+        self.last_freed_change = 0;
         self.term_runs.clear();
         self.truncated = Position { index: snapshot.index, term: snapshot.term };
         self.last = snapshot.index;
@@ -220,6 +235,17 @@ impl GroupStorage {
         self.bytes -= bytes;
         self.held_bytes.set(self.held_bytes.get() - bytes);
         self.payload_refs.borrow_mut().remove(entry);
+    }
+
+    /// Answers raft-rs when it is about to campaign, and reads all unapplied entries in [low, high). It only checks
+    /// whether one of them is a membership change, so one such entry without data stands for the freed ones.
+    fn membership_changes(&self, low: u64, high: u64) -> Vec<Entry> {
+        let mut freed = Entry { index: self.last_freed_change, ..Entry::default() };
+        freed.set_entry_type(EntryType::EntryConfChangeV2);
+        let changes = std::iter::once(&freed).chain(&self.entries);
+        let is_wanted =
+            |entry: &&Entry| entry.get_entry_type() != EntryType::EntryNormal && (low..high).contains(&entry.index);
+        changes.filter(is_wanted).cloned().collect()
     }
 
     /// Returns the term of the entry at `index`, which must be in (truncated, last].
@@ -284,7 +310,10 @@ impl Storage for GroupStorage {
             let skipped = (low - fetched_first) as usize;
             return Ok(take_limited(self.fetched.iter().skip(skipped).take(count), max_size));
         }
-        assert!(context.can_async(), "only the sending of an append reads freed entries");
+        if !context.can_async() {
+            assert!(max_size.is_none(), "only appends and campaigns read freed entries");
+            return Ok(self.membership_changes(low, high));
+        }
         self.needed.borrow_mut().entries.push(low);
         Err(Error::Store(StorageError::LogTemporarilyUnavailable))
     }

@@ -17,6 +17,7 @@ import { LANES, playLanes } from "./proxy/index.ts";
 import { playResends, RESENDS } from "./resends/index.ts";
 import type { DriverOptions } from "./run-options.ts";
 import { playScriptChurn, SCRIPT_CHURN } from "./script-churn.ts";
+import { playSlowApplying, SLOW_APPLYING } from "./slow-applying/index.ts";
 import { playStandbyExpiry, STANDBY_EXPIRY } from "./standby-expiry/index.ts";
 import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts";
 import type { World } from "./world/index.ts";
@@ -40,6 +41,7 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
   [IDLE_WORKERS]: playIdleWorkers,
   [LAGGING_REPLICA]: playLaggingReplica,
   [LANES]: playLanes,
+  [SLOW_APPLYING]: playSlowApplying,
   [LEADER_RETURN]: playLeaderReturn,
   [LOST_QUORUM]: playLostQuorum,
   [MACHINES]: playMachines,

@@ -423,6 +423,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   ),
   "script-churn": scripted("a client loads new scripts without end, and nodes restart"),
   "lagging-replica": scripted("a replica must become current with at most one copy, while clients write"),
+  "slow-applying": scripted("a replica applies more slowly than clients write, and another node fails"),
   resends: scripted("clients offer more than the links carry, which must cause neither a resend nor an error"),
   "idle-workers": scripted("blocking pops probe their keys while elements arrive, move and expire"),
   standby: {

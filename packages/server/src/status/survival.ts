@@ -48,7 +48,7 @@ function isWorking(replica: ReplicaReport | undefined, { problems = [] }: Report
   if (replica === undefined || (replica.stopped ?? replica.damaged ?? replica.failedCommand) !== undefined)
     return false;
   // A replica without a leader may be cut off, and nothing shows that its group can elect one.
-  if (replica.leader === undefined) return false;
+  if (replica.leader === undefined || replica.refusesAppends === true) return false;
   return !DISABLING_PROBLEMS.some(has) && !(replica.behind > 0 && has("catching-up"));
 }
 
@@ -78,6 +78,7 @@ export function votersByGroup(
         const report = reports.get(node);
         return report !== undefined && isWorking(byNode.get(node)?.get(group), report);
       },
+      lags: (node) => byNode.get(node)?.get(group)?.applyLagMs !== undefined,
     };
   });
 }
@@ -130,6 +131,8 @@ function answerOf(map: ClusterMap, { kind, count }: FailureDomains, risks: reado
   if (risks.length === 0) return isGuessed(map, kind) ? "yes, if the assumed machines are right" : "yes";
   if (count === 1) return `no, the cluster has only one ${kind}`;
   const needed = [...new Set(risks.flatMap(({ dependsOn }) => dependsOn))].sort();
+  if (risks.every(({ cause }) => cause === "lag"))
+    return `no, the other replicas of ${namesOf(map, risks)} lag in applying, and could not take over from ${listed(needed)} at once`;
   const reason = risks.every(({ cause }) => cause === "network") ? ", because links are broken or relayed" : "";
   return `no, the quorum of ${namesOf(map, risks)} depends on ${listed(needed)}${reason}`;
 }

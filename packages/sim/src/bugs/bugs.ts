@@ -64,6 +64,7 @@ import { keysInMemory, scanRepeatsSlot, scriptsByLocalClock, scriptsNotReplicate
 import { searchBugs } from "./search-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
 import { slotOrderBugs } from "./slot-order-bugs.ts";
+import { slowApplyingBugs } from "./slow-applying-bugs.ts";
 import { standbyBugs } from "./standby-bugs.ts";
 import {
   batchIsTorn,
@@ -471,6 +472,7 @@ export const bugs: readonly Bug[] = [
   ...networkHealthBugs,
   ...resendBugs,
   ...laggingReplicaBugs,
+  ...slowApplyingBugs,
   ...growthBugs,
   ...leaderReturnBugs,
   ...linkBugs,

@@ -5,6 +5,9 @@ import { drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 const PAUSE_MS = [50, 4_000] as const;
 /** Longer than the election timeout, the peer timeout and the timeouts of waiting requests. */
 const LONG_PAUSE_MS = [4_000, 16_000] as const;
+const SLOW_ENTRY_MS = [20, 100, 500] as const;
+/** Long enough for another fault to meet the backlog. */
+const SLOW_APPLYING_MS = [3_000, 20_000] as const;
 /** For scale, a node's startup makes a few hundred calls to `env`. */
 const REQUESTS_MAX = 1_500;
 /** The name prefixes of rare calls. A crash happens within `RARE_REQUESTS_MAX` calls of the chosen kind. */
@@ -13,7 +16,7 @@ const RARE_REQUESTS_MAX = 60;
 
 const drawKind = (random: Random): CrashKind => (random.chance(0.5) ? "process" : "power");
 
-/** Process crashes and pauses. */
+/** Process crashes, pauses and slow applying. */
 export const processFaults: Readonly<Record<string, Fault>> = {
   crash: fault<{ node: string; how: CrashKind; awayMs: number }>({
     draw: (random, inputs) => ({
@@ -67,6 +70,23 @@ export const processFaults: Readonly<Record<string, Fault>> = {
       if (isLongCommand) beginLongCommand(context.host(node));
       else process.pause();
       context.after(forMs, () => process.resume());
+      return true;
+    },
+  }),
+
+  /** The node stores entries as fast as before, so it builds up a backlog. A restart does not end the fault. */
+  "applying slow": fault<{ node: string; entryMs: number; forMs: number }>({
+    draw: (random, { nodes }) => ({
+      node: random.pick(nodes),
+      entryMs: random.pick(SLOW_ENTRY_MS),
+      forMs: random.between(...SLOW_APPLYING_MS),
+    }),
+    inject(context, { node, entryMs, forMs }) {
+      const { slowApplying } = context.host(node);
+      slowApplying.entryMs = entryMs;
+      context.after(forMs, () => {
+        slowApplying.entryMs = 0;
+      });
       return true;
     },
   }),

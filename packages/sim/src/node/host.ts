@@ -25,6 +25,7 @@ import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
 import type { Sabotage } from "./sabotage.ts";
 import { withShortSnapshotReads } from "./short-snapshot-reads.ts";
+import { SlowApplying } from "./slow-applying.ts";
 import type { NodeWatcher } from "./watcher.ts";
 
 /**
@@ -132,6 +133,7 @@ export class SimHost {
   /** If set, a node with a new data directory sends join requests before it bootstraps. */
   joinState: JoinState | undefined;
   readonly disk: SimDisk;
+  readonly slowApplying: SlowApplying;
   readonly clocks: Clocks = { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 };
   /** The codes of the disk errors that the running process has seen. It may exit with one of them. */
   readonly #errors: Set<string> = new Set();
@@ -178,6 +180,8 @@ export class SimHost {
   constructor(options: SimHostOptions) {
     this.#options = options;
     this.#world = options.world;
+    this.slowApplying = new SlowApplying(options.world);
+    this.onNode.push((node, process) => this.slowApplying.attach(node, process));
     this.#info = options.info;
     this.name = options.info.name;
     this.label = this.name;
@@ -315,6 +319,7 @@ export class SimHost {
 
   /** Ends all faults of the host. Lost data stays lost. */
   heal(): void {
+    this.slowApplying.entryMs = 0;
     const { disk } = this;
     this.setClockRate(1);
     this.clocks.wallOffsetMs = 0;

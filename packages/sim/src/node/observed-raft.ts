@@ -1,4 +1,4 @@
-import type { GroupId, Index, ReplicaId, Term } from "sherd/core/base";
+import { type GroupId, type Index, index, type ReplicaId, type Term } from "sherd/core/base";
 import type {
   ConfState,
   DropReason,
@@ -92,12 +92,21 @@ class ObservedEvents implements RaftEvents {
   }
 }
 
-/** Wraps `core` so that the watcher sees its events first. */
-export function observeRaft(core: RaftCore, watcher: RaftWatcher): RaftCore {
+/**
+ * Wraps `core` so that the watcher sees its events first. A replica reads the entries that were committed before its start from
+ * its WAL, without such an event. `unappliedEntriesOf` reads them for the watcher.
+ */
+export function observeRaft(
+  core: RaftCore,
+  watcher: RaftWatcher,
+  unappliedEntriesOf: (start: GroupStart, last: Index) => Iterable<Entry>,
+): RaftCore {
   return replaceMethods(core, {
     exec: (events) => core.exec(new ObservedEvents(events, watcher)),
     open(start) {
       watcher.onOpen(start);
+      const committed = [...unappliedEntriesOf(start, index(start.last - start.entries.length))];
+      if (committed.length > 0) watcher.onCommitted(start.group, committed);
       core.open(start);
     },
     applyConfChange(group, entry) {

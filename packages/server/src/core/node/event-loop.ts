@@ -22,7 +22,7 @@ import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { BudgetIssuer } from "./budget-issuer.ts";
-import type { CatchUpPacer, DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
+import type { CatchUpPacer, WriteLimiter } from "./catch-up/index.ts";
 import type { ClusterEviction } from "./cluster-eviction.ts";
 import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
@@ -56,7 +56,6 @@ interface EventLoopDependencies {
   readonly emptyShards: EmptyShardRemover;
   readonly eviction: ClusterEviction;
   readonly comparison: ReplicaComparison;
-  readonly deferredAppends: DeferredAppends;
   readonly pacer: CatchUpPacer;
   readonly writeLimiter: WriteLimiter;
   readonly writeBudgets: WriteBudgets;
@@ -155,7 +154,6 @@ export class EventLoop {
     this.#replicate();
     this.#execute();
     if (this.#deps.writeBudgets.hasWork) this.#deps.writeBudgets.runIteration();
-    if (!this.#deps.deferredAppends.isEmpty) this.#deps.deferredAppends.runIteration();
     this.#deps.dataSize.runIteration();
     this.#deps.comparison.runIteration();
     store.runIteration();
@@ -208,9 +206,8 @@ export class EventLoop {
   /** Writes what the iteration has produced to the clients and to the peers. */
   #writeOutput(): void {
     const { host, hints, keyChanges, pubsub, links } = this.#deps;
-    // The flag is set when this node, as the meta group's leader, has applied a new cluster map. Leader hints include
-    // the map's version, so sending them now makes the other nodes fetch the map at once.
-    if (host.takeNewMapFlag()) hints.send();
+    // Leader hints include the map's version and the replicas that lag. The other nodes must act on both at once.
+    if (host.takeNewHintsFlag()) hints.send();
     // This sends the keyspace notifications, and the names of changed keys for CLIENT TRACKING.
     keyChanges.endIteration();
     if (pubsub.hasWork) pubsub.endIteration();

@@ -45,7 +45,7 @@ export { LoadGuard } from "./archive/load-guard.ts";
 export { ReadOnlySwitch } from "./archive/read-only-switch.ts";
 export { ArchiveSource } from "./archive/source.ts";
 export { StandbyRelease } from "./archive/standby-release.ts";
-export { WriteLimiter } from "./catch-up/index.ts";
+export { BacklogLimit, WriteLimiter } from "./catch-up/index.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";
 export type { DataSizeStatus } from "./data-size/data-size.ts";

@@ -1,8 +1,8 @@
-import { type GroupId, type Index, index, META_GROUP, NO_REPLICA, type ReplicaId, SherdError } from "../base/index.ts";
+import { type GroupId, META_GROUP, NO_REPLICA, type ReplicaId, SherdError } from "../base/index.ts";
 import { AppliedState, initialSystemRows, putVoteOnlyRows, walKeptAfter } from "../execution/state-machine/index.ts";
-import { BOOTSTRAP, type GroupStart } from "../raft/index.ts";
+import { BOOTSTRAP } from "../raft/index.ts";
 import { allShardsOf, type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../replication/cluster/index.ts";
-import { positionWithoutRows, recoverGroup } from "../replication/replica/index.ts";
+import { positionWithoutRows, type RecoveredReplica, recoverGroup } from "../replication/replica/index.ts";
 import type { Keyspace } from "../storage/store/index.ts";
 import type { RecoveredGroup } from "../storage/wal/index.ts";
 import { mayDeleteAtStart } from "./history-guard.ts";
@@ -149,7 +149,7 @@ function startReplicas(node: Node, options: OpenNodeOptions, logs: Logs, ready: 
         finish();
       });
     }
-    const start = withForcedTerm(keyspace, groupStart(keyspace, applied, plan, options));
+    const start = withForcedTerm(keyspace, groupStart(keyspace, applied, plan));
     if (!options.bootstrapped && hasInitialRaftState(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
     else host.open(keyspace, start);
     // A vote-only replica must keep its log after this index. If the WAL has dropped those entries, it cannot vote.
@@ -208,7 +208,7 @@ function logGapError({ group }: Keyspace, known: AppliedState, log: RecoveredGro
 }
 
 /** Returns true if the replica has neither voted nor appended an entry. It is then new, or its disk was wiped. */
-function hasInitialRaftState({ hardState, applied, last }: GroupStart): boolean {
+function hasInitialRaftState({ hardState, applied, last }: RecoveredReplica): boolean {
   const { index: first, term } = BOOTSTRAP;
   return last === first && applied === first && hardState.term === term && hardState.vote === NO_REPLICA;
 }
@@ -217,11 +217,7 @@ function groupStart(
   keyspace: Keyspace,
   applied: AppliedState,
   plan: ReturnType<typeof recoverGroup>,
-  options: OpenNodeOptions,
-): GroupStart {
-  const firstUnapplied: Index = index(applied.index + 1);
-  const entries =
-    plan.last >= firstUnapplied ? options.log.readNow(keyspace.group, firstUnapplied, index(plan.last + 1)) : [];
+): RecoveredReplica {
   return {
     group: keyspace.group,
     replica: keyspace.replica,
@@ -231,6 +227,5 @@ function groupStart(
     truncated: plan.truncated,
     termRuns: plan.termRuns,
     last: plan.last,
-    entries,
   };
 }

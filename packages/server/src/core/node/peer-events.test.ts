@@ -35,7 +35,8 @@ beforeEach(() => {
   const deps = {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
-    deferredAppends: { step: (_: unknown, message: Uint8Array) => take(GROUP, message) },
+    raft: { step: take },
+    backlogLimit: { admits: () => true },
     elections: { onPeerMessage: () => {}, onRaftMessage: () => true },
     stoppedReplicas: { ignores: () => false },
     networkMonitor: { countBytes: () => {} },

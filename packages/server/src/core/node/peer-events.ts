@@ -1,7 +1,7 @@
 import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../base/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type { WriteBudgets } from "../execution/admission/index.ts";
-import { termOf } from "../raft/index.ts";
+import { type RaftCore, termOf } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
@@ -18,7 +18,7 @@ import type { FullLinks, Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
-import type { DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
+import type { BacklogLimit, WriteLimiter } from "./catch-up/index.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
@@ -37,7 +37,8 @@ import type { RepeatedAppends } from "./repeated-appends.ts";
 export interface PeerEventsDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "writeQueued">;
-  readonly deferredAppends: DeferredAppends;
+  readonly raft: Pick<RaftCore, "step">;
+  readonly backlogLimit: BacklogLimit;
   readonly routing: Routing;
   readonly fullLinks: FullLinks;
   readonly repeatedAppends: RepeatedAppends;
@@ -170,13 +171,14 @@ export class PeerEvents implements PeerLinksHandler {
   }
 
   #step(from: NodeId, group: GroupId, message: Uint8Array): void {
-    const { replicas, stoppedReplicas, deferredAppends, elections } = this.#deps;
+    const { replicas, stoppedReplicas, backlogLimit, elections, raft } = this.#deps;
     const replica = replicas.get(group);
     if (replica === undefined || replica.stopped !== undefined || stoppedReplicas.ignores(replica, from)) return;
     replica.messagesReceived += 1;
     const term = termOf(message);
     replica.lastMessages.set(from, { term, ageTicks: 0 });
-    if (elections.onRaftMessage(replica, message, term)) deferredAppends.step(replica, message);
+    if (elections.onRaftMessage(replica, message, term) && backlogLimit.admits(replica, message))
+      raft.step(group, message);
   }
 
   #dispatch(from: NodeId, message: PeerMessage): void {

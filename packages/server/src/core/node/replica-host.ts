@@ -23,7 +23,7 @@ import {
   type StateMachine,
   VoteOnlyStateMachine,
 } from "../execution/state-machine/index.ts";
-import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
+import type { RaftCore, RaftEvents } from "../raft/index.ts";
 import {
   type ClusterMap,
   clusterSettingsOf,
@@ -42,6 +42,7 @@ import {
   type HostingNode,
   offersSnapshot,
   type PendingRequest,
+  type RecoveredReplica,
   Replica,
   type ReplicaView,
   SlotLoad,
@@ -68,6 +69,11 @@ import { bootOf, type UniqueNumbers } from "./unique-numbers.ts";
 const SCRIPT_LOG_LEVELS = ["debug", "info", "info", "warn"] as const;
 /** Messages of `redis.log` are truncated to this length, because a script can log any number of them. */
 const SCRIPT_LOG_BYTES_MAX = 1_024;
+/**
+ * All followers together keep unapplied entries in memory up to this share of the WAL's usual limit. That is 32 MiB, a
+ * quarter of what the Raft core may hold.
+ */
+const QUEUED_ENTRIES_SHARE = 1 / 8;
 
 interface HostDependencies {
   readonly clock: Clock;
@@ -121,7 +127,7 @@ export class ReplicaHost implements HostingNode {
   snapshotSentBytes = 0;
   readonly #options: NodeOptions;
   readonly #deps: HostDependencies;
-  #hasNewMap = false;
+  #hasNewHints = false;
 
   constructor(options: NodeOptions, deps: HostDependencies) {
     this.env = options.env;
@@ -145,7 +151,7 @@ export class ReplicaHost implements HostingNode {
   }
 
   /** Starts a replica. `recovered` is the Raft state that was recovered from the log and the store. */
-  open(keyspace: Keyspace, recovered: GroupStart): void {
+  open(keyspace: Keyspace, recovered: RecoveredReplica): void {
     const { replicas, persistQueues, raftEvents } = this.#deps;
     const failures = new FailureTracker({ ...this.#options, map: this.#deps.map }, recovered);
     // The stored commit index can lag. A replica must reach its failed command even if its group cannot elect a leader.
@@ -159,8 +165,8 @@ export class ReplicaHost implements HostingNode {
     });
     replicas.set(keyspace.group, replica);
     persistQueues.set(keyspace.group, persistQueue);
-    this.raft.open(start);
-    replica.opened(start);
+    this.raft.open({ ...start, ...replica.loadLog(start.last, commit) });
+    replica.opened();
     this.#deps.history.onOpened(replica);
     this.env.requestIteration();
   }
@@ -179,11 +185,14 @@ export class ReplicaHost implements HostingNode {
     return (this.#deps.persistQueues.get(group) as PersistQueue).hardState.commit;
   }
 
-  /** Returns true if this node has applied a new cluster map as the meta group's leader since the last call. */
-  takeNewMapFlag(): boolean {
-    const hasNewMap = this.#hasNewMap;
-    this.#hasNewMap = false;
-    return hasNewMap;
+  /**
+   * Returns true if, since the last call, this node has applied a new cluster map as the meta group's leader, or one of its
+   * replicas has begun or ceased to lag.
+   */
+  takeNewHintsFlag(): boolean {
+    const hasNewHints = this.#hasNewHints;
+    this.#hasNewHints = false;
+    return hasNewHints;
   }
 
   // --- Services for replicas
@@ -194,6 +203,10 @@ export class ReplicaHost implements HostingNode {
 
   get dataSize(): DataSize {
     return this.#deps.dataSize;
+  }
+
+  get queuedEntryBytesMax(): number {
+    return (QUEUED_ENTRIES_SHARE * this.log.room.usualBytes) / this.#deps.replicas.size;
   }
 
   isDiskNearlyFull(): boolean {
@@ -224,6 +237,10 @@ export class ReplicaHost implements HostingNode {
     this.#deps.elections.onRoleChange(replica);
     this.#deps.pubsub.shards.onRoleChanged(replica);
     onLeaderChange(replica.group);
+  }
+
+  onLagChanged(): void {
+    this.#hasNewHints = true;
   }
 
   onWritesResolved(replica: Replica): void {
@@ -322,7 +339,7 @@ export class ReplicaHost implements HostingNode {
     const before = this.#deps.map.current;
     this.#deps.map.update(map);
     if (this.#deps.replicas.get(META_GROUP)?.leads !== true) return;
-    this.#hasNewMap = true;
+    this.#hasNewHints = true;
     for (const event of mapEventsOf(before, map)) recordEvent(this.env, event);
   }
 

@@ -1,7 +1,7 @@
 import { type GroupId, index, META_GROUP, NO_REPLICA, type NodeId, type ReplicaId, term } from "../base/index.ts";
 import { type Env, recordEvent } from "../env/index.ts";
 import { joiningSystemRows, newShardRows } from "../execution/state-machine/index.ts";
-import { BOOTSTRAP, type GroupStart, type RaftCore } from "../raft/index.ts";
+import { BOOTSTRAP, type RaftCore } from "../raft/index.ts";
 import {
   allShardsOf,
   type ClusterMap,
@@ -14,7 +14,7 @@ import {
   shardInfoOf,
   waitingMetaRows,
 } from "../replication/cluster/index.ts";
-import type { Replica } from "../replication/replica/index.ts";
+import type { RecoveredReplica, Replica } from "../replication/replica/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
@@ -164,7 +164,7 @@ export class ReplicaReconciler {
 }
 
 /** The Raft state of a new replica, which waits for a snapshot from its leader. */
-const emptyGroupStart = (group: GroupId, replica: ReplicaId): GroupStart => ({
+const emptyGroupStart = (group: GroupId, replica: ReplicaId): RecoveredReplica => ({
   group,
   replica,
   hardState: { term: term(0), vote: NO_REPLICA, commit: index(0) },
@@ -173,11 +173,10 @@ const emptyGroupStart = (group: GroupId, replica: ReplicaId): GroupStart => ({
   truncated: { index: index(0), term: term(0) },
   termRuns: [],
   last: index(0),
-  entries: [],
 });
 
 /** The Raft state of one of the first voters of a group. */
-const firstGroupStart = (group: GroupId, replica: ReplicaId, voters: readonly ReplicaId[]): GroupStart => ({
+const firstGroupStart = (group: GroupId, replica: ReplicaId, voters: readonly ReplicaId[]): RecoveredReplica => ({
   group,
   replica,
   hardState: { term: BOOTSTRAP.term, vote: NO_REPLICA, commit: BOOTSTRAP.index },
@@ -186,5 +185,4 @@ const firstGroupStart = (group: GroupId, replica: ReplicaId, voters: readonly Re
   truncated: { index: BOOTSTRAP.index, term: BOOTSTRAP.term },
   termRuns: [],
   last: BOOTSTRAP.index,
-  entries: [],
 });

@@ -37,7 +37,7 @@ import { StandbyLag } from "./archive/standby-lag.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
 import { BudgetIssuer } from "./budget-issuer.ts";
-import { CatchUpPacer, DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
+import { BacklogLimit, CatchUpPacer, WriteLimiter } from "./catch-up/index.ts";
 import { ClusterEviction } from "./cluster-eviction.ts";
 import { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
@@ -111,6 +111,7 @@ export interface NodeComponents {
   readonly stoppedReplicas: StoppedReplicas;
   readonly history: HistoryGuard;
   readonly comparison: ReplicaComparison;
+  readonly backlogLimit: BacklogLimit;
   readonly writeLimiter: WriteLimiter;
   readonly writeBudgets: WriteBudgets;
   readonly dataSize: DataSize;
@@ -120,6 +121,7 @@ export interface NodeComponents {
   readonly eviction: ClusterEviction;
   readonly numbers: UniqueNumbers;
   readonly host: ReplicaHost;
+  readonly scheduler: ReplicaScheduler;
   readonly loop: EventLoop;
   readonly logEvents: LogEvents;
   readonly peerEvents: PeerEvents;
@@ -150,7 +152,6 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const replyMemory = new ReplyMemory(options.shardLimits?.replies);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
-  const catchUp = new CatchUp();
   const streams = new UniqueNumbers(self.bootCounter, 0);
   const broadcast = new Broadcast({ self: self.id, env, links, map });
   const clock = new ClusterClock(self.id, env, () => metaVotersOf(map, replicas.get(META_GROUP)), new ClockVotes(map));
@@ -184,8 +185,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     repeatedAppends: new RepeatedAppends(links),
     writeLimiter: new WriteLimiter({ env, map }),
     writeBudgets: new WriteBudgets(env),
-    catchUp,
-    deferredAppends: new DeferredAppends({ env, raft, log, catchUp }),
+    catchUp: new CatchUp(),
     quiescence: new Quiescence(),
     traffic: new Traffic(options.trafficLimits),
     busyNodes: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
@@ -207,12 +207,13 @@ function wireLeadership(
 const wireHealthMonitors = (
   { self, diskOperations }: NodeOptions,
   deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "leadership">,
-): Pick<NodeComponents, "diskMonitor" | "networkMonitor"> & {
+): Pick<NodeComponents, "diskMonitor" | "networkMonitor" | "backlogLimit"> & {
   readonly pacer: CatchUpPacer;
   readonly budgetIssuer: BudgetIssuer;
 } => ({
   budgetIssuer: new BudgetIssuer(deps),
   pacer: new CatchUpPacer(deps),
+  backlogLimit: new BacklogLimit(deps),
   diskMonitor: new DiskMonitor(deps, diskOperations),
   networkMonitor: new NetworkMonitor(deps, self.bootCounter),
 });
@@ -319,7 +320,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, coordinatorSetup, emptyShards });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
-  return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };
+  return { ...cluster, ...events, writeCosts, progressCommand, host, scheduler, loop, collector };
 }
 
 function wirePubSub(deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "routing">) {

@@ -47,6 +47,7 @@ const Command = {
   proposeExternal: 21,
   stepExternal: 22,
   payloadsAdded: 23,
+  release: 24,
 } as const;
 
 /**
@@ -68,6 +69,7 @@ const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
   Command.persisted,
   Command.applied,
   Command.truncated,
+  Command.release,
 ]);
 
 /** The MessageType values of MsgHeartbeat and MsgHeartbeatResponse. The type is byte 1 of an encoded message. */
@@ -132,6 +134,7 @@ export class WasmRaftCore implements RaftCore {
       out.u64(run.term);
     }
     out.u64(start.last);
+    out.u64(start.lastReleasedChange ?? 0);
     this.#writeEntries(out, start.entries);
   }
 
@@ -212,6 +215,10 @@ export class WasmRaftCore implements RaftCore {
 
   applied(group: GroupId, index: Index): void {
     this.#queueCommand(Command.applied, group, true).u64(index);
+  }
+
+  release(group: GroupId, index: Index): void {
+    this.#queueCommand(Command.release, group, true).u64(index);
   }
 
   applyConfChange(group: GroupId, entry: Entry): void {

@@ -55,7 +55,7 @@ export interface GroupStart {
   readonly replica: ReplicaId;
   readonly hardState: HardState;
   readonly confState: ConfState;
-  /** The state machine's applied index. Only entries after it are delivered as committed. */
+  /** The state machine's applied index. */
   readonly applied: Index;
   /**
    * The position just before the first entry that the log still has.
@@ -69,8 +69,13 @@ export interface GroupStart {
   /** The terms of the retained entries in (truncated, last], run-length encoded as the first index of each term. */
   readonly termRuns: readonly { readonly first: Index; readonly term: Term }[];
   readonly last: Index;
-  /** The entries in (applied, last], without gaps. */
+  /**
+   * The end of the log, without gaps. It has no applied entry, and all entries after the commit index. Only these are
+   * delivered as committed, so the caller must apply the earlier ones as if it had received and released them.
+   */
   readonly entries: readonly Entry[];
+  /** The index of the last membership change between the applied index and `entries`, if there is one. */
+  readonly lastReleasedChange?: Index | undefined;
 }
 
 export const Role = { follower: 0, candidate: 1, leader: 2, preCandidate: 3 } as const;
@@ -202,8 +207,8 @@ export interface RaftCoreOptions {
   /** The maximum size of the committed entries that one `exec` delivers for one group. */
   readonly committedBytesMax: number;
   /**
-   * The maximum total size of the unapplied entries of all groups. Proposals leave `uncommittedBytesMax` of it, but at
-   * most a quarter, to the appends of other leaders.
+   * The maximum total size of the entries of all groups that are neither applied nor released. Proposals leave
+   * `uncommittedBytesMax` of it, but at most a quarter, to the appends of other leaders.
    */
   readonly nodeBytesMax: number;
   /** Entry payloads of at least this size stay outside the Raft core's memory. */
@@ -279,6 +284,11 @@ export interface RaftCore {
   persisted(group: GroupId, readyNumber: number, canWait?: boolean): void;
   /** Reports the applied index, which must not exceed the entries that have been delivered and are durable. */
   applied(group: GroupId, index: Index): void;
+  /**
+   * Frees the entries up to `index` although they are not applied. They must have been delivered as committed. The
+   * caller reads them from the WAL when it needs them, and `onEntriesNeeded` may then ask for them too.
+   */
+  release(group: GroupId, index: Index): void;
   /**
    * Applies a committed membership entry, after which `onConfState` follows. Call it before `applied` reaches the
    * entry's index. A leader that is no longer a voter steps down.

@@ -32,6 +32,10 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
     "Check the node's disk, and keep the other nodes running until the replica is rebuilt.",
   ],
   "catching-up": ["warning", "This ends by itself. Do not stop another node until then."],
+  "apply-lag": [
+    "warning",
+    "Do not stop another node until this has ended. If the lag keeps growing, check the node's disk and CPU.",
+  ],
   "learner-waiting": ["notice", "Start the awaited node if it is down. Otherwise this ends by itself."],
   "requests-stalled": [
     "warning",

@@ -23,7 +23,7 @@ const SERVICE_UNKNOWN: HealthResponse = { status: 3 };
 
 /**
  * Like `/readyz`, but `catching-up` counts only if it fails `/servingz`, because all nodes may have a learner at once.
- * A rebuild of indexes does not count, because the leaders answer the searches.
+ * A rebuild of indexes does not count, because the leaders answer the searches, and neither does a lag in applying.
  */
 export function isHealthy({
   ready,
@@ -31,7 +31,7 @@ export function isHealthy({
   notServing,
 }: Pick<StatusModel, "ready" | "problems" | "notServing">): boolean {
   const reasons = problems.filter(({ unready }) => unready);
-  const areRoutine = reasons.every(({ kind }) => kind === "catching-up" || kind === "index-rebuilding");
+  const areRoutine = reasons.every(({ kind }) => ["catching-up", "index-rebuilding", "apply-lag"].includes(kind));
   return ready || (reasons.length > 0 && areRoutine && notServing.length === 0);
 }
 

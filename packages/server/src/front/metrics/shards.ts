@@ -73,6 +73,12 @@ export const SHARDS: readonly MetricDefinition[] = [
     ({ behind }) => behind,
   ),
   perReplica(
+    "gauge",
+    "sherd_raft_apply_lag_seconds",
+    "Estimated time that the replica needs to apply its committed entries. 0 unless it lags, which begins at 1 s.",
+    ({ applyLagMs = 0 }) => applyLagMs / 1_000,
+  ),
+  perReplica(
     "counter",
     "sherd_raft_leader_changes_total",
     "Changes of leader that the replica has seen.",

@@ -8,7 +8,7 @@
  * This folder does not decide which entries the WAL keeps. `WalPins` and the WAL's `Retention` do.
  */
 
-export { DeferredAppends } from "./deferred-appends.ts";
+export { BacklogLimit } from "./backlog-limit.ts";
 export { CatchUpPacer } from "./pacer.ts";
 export { WriteGate } from "./write-gate.ts";
 export { WriteLimiter } from "./write-limiter.ts";

@@ -4,7 +4,7 @@ import { CatchUpPacer } from "./pacer.ts";
 const MIB = 1024 * 1024;
 
 /** A leader among twenty nodes, with 16 GiB of room and clients that offer 20 MiB/s. Sizes and rates are in MiB. */
-function leader(phase: "copying" | "following") {
+function leader(phase: "copying" | "following" | "applying") {
   const state = {
     backlog: 500,
     peerRate: 0,
@@ -45,7 +45,21 @@ function leader(phase: "copying" | "following") {
       },
     },
     upgrade: { levels: { inForce: 6 } },
-    replicas: new Map([[1, { group: 1, leads: true, keyspace: { size: { bytes: 0 } }, transfers }]]),
+    replicas: new Map([
+      [
+        1,
+        {
+          group: 1,
+          id: 2,
+          applied: 0,
+          serves: true,
+          leads: phase !== "applying",
+          hasBacklog: phase === "applying",
+          keyspace: { size: { bytes: 0 } },
+          transfers,
+        },
+      ],
+    ]),
     writeLimiter: { limit: (_: unknown, rate: number) => (state.limit = Math.min(state.offered, rate / MIB)) },
   } as unknown as ConstructorParameters<typeof CatchUpPacer>[0]);
   let nowMs = 0;
@@ -53,7 +67,7 @@ function leader(phase: "copying" | "following") {
     Object.assign(state, change);
     for (const endMs = nowMs + 1_000 * seconds; nowMs < endMs; nowMs += 1_000) {
       stats.writtenBytes += (state.limit + state.background) * MIB;
-      state.backlog += state.limit + state.background - (phase === "following" ? state.peerRate : 0);
+      state.backlog += state.limit + state.background - (phase !== "copying" ? state.peerRate : 0);
       state.limit = state.offered;
       pacer.tick(nowMs);
       if (state.limit < state.offered) state.slowedSeconds += 1;
@@ -63,12 +77,15 @@ function leader(phase: "copying" | "following") {
   return { state, settings, transfers, run };
 }
 
-test("clients give way to a follower only when the room is about to run out, and then while it gains", () => {
-  const { state, run } = leader("following");
-  expect(run(1_000, { peerRate: 10 })).toEqual([]);
-  expect(run(1_000)).toEqual(["writes-slowed"]);
-  expect(state.backlog).toBeLessThan(8_000);
-});
+test.each(["following", "applying"] as const)(
+  "clients give way to a replica that is %s only when the room is about to run out, and then while it gains",
+  (phase) => {
+    const { state, run } = leader(phase);
+    expect(run(1_000, { peerRate: 10 })).toEqual([]);
+    expect(run(1_000)).toEqual(["writes-slowed"]);
+    expect(state.backlog).toBeLessThan(8_000);
+  },
+);
 
 test.each([0.8, 1.1])("a follower with %f MiB/s is reported, and slows clients only briefly", (peerRate) => {
   const { state, run } = leader("following");

@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId, type NodeId, type ReplicaId, rulesAt } from "../../base/index.ts";
+import { coverageProbe, type GroupId, index, type NodeId, type ReplicaId, rulesAt } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { type CurrentMap, clusterSettingsOf, nodeOf } from "../../replication/cluster/index.ts";
 import { encodeWriteLimit } from "../../replication/messages/index.ts";
@@ -53,9 +53,23 @@ interface Shortage extends Peer {
   readonly retryAtMs: number;
 }
 
+/** Returns the replicas for which the local WAL keeps the group's entries while they catch up. */
+function readersOf({
+  id,
+  applied,
+  leads,
+  hasBacklog,
+  transfers,
+}: Replica): Record<"copying" | "following", PinnedPeer[]> {
+  const own = hasBacklog ? [{ peer: id, from: index(applied + 1) }] : [];
+  if (!leads) return { copying: [], following: own };
+  return { copying: transfers.pins.copying, following: [...transfers.pins.following, ...own] };
+}
+
 /**
- * Sees to it that the peers of this node's leaders catch up before the WAL runs out of room. It slows clients down if
- * that is necessary, and stops a copy if that is not enough.
+ * Sees to it that replicas catch up before this node's WAL runs out of room: the peers of its leaders, which lack entries,
+ * and its own replicas that have a backlog to apply. It slows clients down if that is necessary, and stops a copy if that
+ * is not enough.
  *
  * The WAL also grows by shards that other nodes lead, and clients write through any node. So all nodes get the same
  * limit for their clients, which is adjusted until the WAL grows at the allowed rate.
@@ -117,8 +131,8 @@ export class CatchUpPacer {
     this.#tooSlow = [];
     let neediest: (Peer & { rate: number }) | undefined;
     for (const replica of replicas.values()) {
-      if (!replica.leads) continue;
-      const { copying, following } = replica.transfers.pins;
+      if (!replica.serves || !(replica.leads || replica.hasBacklog)) continue;
+      const { copying, following } = readersOf(replica);
       for (const pin of [...copying, ...following]) {
         const key = `${replica.group} ${pin.peer}`;
         const backlog = before.get(key) ?? new Backlog(log.room);

@@ -64,6 +64,8 @@ const reportOf = (changes: number, voters: readonly number[], learners: readonly
 class World {
   nowMs = 0;
   readonly down: Set<NodeId> = new Set();
+  metaLeader: NodeId = SELF;
+  readonly lagging: Set<NodeId> = new Set();
   readonly proposed: { readonly change: MembersChange; readonly complete: (reply: Reply) => void }[] = [];
   readonly sent: MembersMessage[] = [];
   /** The followers' progress, as the local leaders see it. */
@@ -92,8 +94,9 @@ class World {
       diskReports: new Map(),
       hints: {
         isVoteOnly: () => false,
+        applyLagMsOf: (node) => (this.lagging.has(node) ? 5_000 : 0),
         indexStateOf: () => undefined,
-        reachableLeader: () => SELF,
+        reachableLeader: () => this.metaLeader,
         isUp: (node) => !this.down.has(node),
       },
       upgrade: {
@@ -182,4 +185,15 @@ test("a quiescent group with inactive followers is woken, so that its members ca
   world.progress = [of(true)];
   world.members.tick();
   expect(world.woken).toEqual([SHARD]);
+});
+
+test("a follower that has all entries but lags in applying them is not reported as caught up", () => {
+  const world = new World();
+  world.lead(SHARD);
+  const progress = { matched: index(1), next: index(2), recentActive: true, state: "replicate" } as const;
+  world.progress = [2, 4].map((peer) => ({ ...progress, peer: replicaId(peer) }));
+  world.metaLeader = SECOND;
+  world.lagging.add(FOURTH);
+  for (; world.nowMs < 4 * LOOK_MS; world.nowMs += LOOK_MS) world.members.tick();
+  expect(world.sent.at(-1)?.reports).toMatchObject([{ active: [2, 4], caughtUp: [2] }]);
 });

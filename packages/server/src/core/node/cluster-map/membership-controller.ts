@@ -43,7 +43,7 @@ interface ControllerDependencies {
   readonly links: Pick<PeerLinks, "send">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp" | "isVoteOnly" | "indexStateOf">;
+  readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp" | "isVoteOnly" | "applyLagMsOf" | "indexStateOf">;
   readonly diskReports: ReadonlyMap<NodeId | undefined, DiskReport>;
   readonly upgrade: Pick<Upgrade, "levels">;
   /** Proposes a change to the meta group, which this node leads. `complete` is always called. */
@@ -201,9 +201,9 @@ export class MembershipController {
     // up.
     if (progress.some(({ peer, recentActive }) => !recentActive && peer !== id)) this.#deps.raft.wake(group);
     const { hints, map, diskReports } = this.#deps;
-    const isUp = (peer: ReplicaId): boolean => {
+    const keepsUp = (peer: ReplicaId): boolean => {
       const node = nodeOf(map.current, group, peer);
-      return node !== undefined && hints.isUp(node);
+      return node !== undefined && hints.isUp(node) && hints.applyLagMsOf(node, group) === 0;
     };
     // A stalled node answers heartbeats, but it refuses to lead, and a quorum must not depend on it.
     const isStalled = (peer: ReplicaId): boolean =>
@@ -216,7 +216,7 @@ export class MembershipController {
     const caughtUp = progress
       .filter(
         ({ peer, matched }) =>
-          previousLast !== undefined && matched >= previousLast && active.includes(peer) && isUp(peer),
+          previousLast !== undefined && matched >= previousLast && active.includes(peer) && keepsUp(peer),
       )
       .map(({ peer }) => peer);
     const joint = votersOutgoing.length > 0 || replica.removals.isPending;

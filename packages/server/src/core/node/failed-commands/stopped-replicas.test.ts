@@ -11,9 +11,10 @@ const CONF_CHANGE = Object.values(EntryKind).find((kind) => kind !== EntryKind.n
 function stoppedReplica(entries: readonly Entry[], backlogBytes = 0): Replica {
   const failures = new FailureTracker({ disk: { readFile: () => undefined } } as never, {
     ...NAME,
+    applied: index(0),
     last: index(11),
-    entries,
   });
+  for (const entry of entries) failures.onAppended(entry);
   const stateMachine = { commandAt: () => ({ opcode: 1 }) };
   return { ...NAME, failures, stateMachine, commandStop: STOP, backlogBytes } as unknown as Replica;
 }

@@ -23,8 +23,8 @@ const CAMPAIGN_AFTER_MS = 3_000;
 const RETRY_AFTER_MS = 60_000;
 const RETRY_FACTOR = 4;
 /**
- * A stopped replica no longer follows a leader once this much waits to be applied. The entries take memory that the node's
- * other groups need, and the WAL must be able to copy them in order to free its old segments.
+ * A stopped replica no longer follows a leader once this much waits to be applied. The WAL must be able to copy the
+ * entries in order to free its old segments.
  */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 

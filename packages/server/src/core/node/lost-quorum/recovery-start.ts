@@ -1,15 +1,6 @@
 /** The part of a recovery that each survivor carries out when it starts with the new map (docs/inside/recovery.md). */
 
-import {
-  coverageProbe,
-  EMPTY_BYTES,
-  type GroupId,
-  index,
-  META_GROUP,
-  NO_REPLICA,
-  type ReplicaId,
-  term,
-} from "../../base/index.ts";
+import { coverageProbe, type GroupId, index, META_GROUP, NO_REPLICA, type ReplicaId, term } from "../../base/index.ts";
 import {
   AppliedState,
   forcedTermOf,
@@ -17,8 +8,8 @@ import {
   newShardRows,
   SlotOwnership,
 } from "../../execution/state-machine/index.ts";
-import { EntryKind, type GroupStart } from "../../raft/index.ts";
 import { placementsOf, type Recovery, waitingMetaRows } from "../../replication/cluster/index.ts";
+import type { RecoveredReplica } from "../../replication/replica/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import type { RecoveredGroup } from "../../storage/wal/index.ts";
 import type { NodeOptions } from "../options.ts";
@@ -92,19 +83,10 @@ function firstRows(
 
 /**
  * Adjusts the start of a replica that a recovery has made the only voter. It continues in a term above those of the
- * lost nodes, and applies the configuration changes that were still in its log as empty entries.
+ * lost nodes.
  */
-export function withForcedTerm(keyspace: Keyspace, start: GroupStart): GroupStart {
+export function withForcedTerm(keyspace: Keyspace, start: RecoveredReplica): RecoveredReplica {
   const forced = forcedTermOf(keyspace);
-  if (forced === 0) return start;
   const { hardState } = start;
-  return {
-    ...start,
-    hardState: hardState.term >= forced ? hardState : { ...hardState, term: forced, vote: NO_REPLICA },
-    entries: start.entries.map((entry) =>
-      entry.kind === EntryKind.normal || entry.term >= forced
-        ? entry
-        : { ...entry, kind: EntryKind.normal, data: EMPTY_BYTES },
-    ),
-  };
+  return hardState.term >= forced ? start : { ...start, hardState: { ...hardState, term: forced, vote: NO_REPLICA } };
 }

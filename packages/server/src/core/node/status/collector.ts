@@ -29,6 +29,7 @@ import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { BootstrapBarrier } from "../bootstrap-barrier.ts";
+import type { BacklogLimit } from "../catch-up/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskMonitor } from "../disk-health/index.ts";
@@ -79,6 +80,7 @@ interface CollectorDependencies {
   readonly archiveLeases: { readonly restorableTimesMs: readonly number[] };
   readonly standbyLag: { readonly status: StandbyStatus | undefined };
   readonly pacer: { readonly problems: readonly Problem[] };
+  readonly backlogLimit: Pick<BacklogLimit, "isReachedBy">;
   readonly dataSize: { readonly status: DataSizeStatus };
   readonly raft: RaftCore;
   readonly log: Log;
@@ -274,6 +276,8 @@ export class StatusCollector {
       lastIndex: log.last(group),
       keys: stateMachine.keyspace.keys,
       behind: catchUp.entriesBehind(replica),
+      applyLagMs: replica.applyLagMs,
+      refusesAppends: this.#deps.backlogLimit.isReachedBy(replica),
       stopped: replica.stopped?.message,
       failedCommand: replica.commandStop?.failed,
       holdsWal: replica.commandStop !== undefined && log.exceedsRetention(group),
@@ -333,10 +337,11 @@ export class StatusCollector {
       const voterSets = voterSetsOf(leader.stateMachine.applied.confState);
       const isWorking = (node: NodeId): boolean =>
         hints.isUp(node) && !hints.isVoteOnly(node, group) && !diskMonitor.isStuck(node);
+      const lags = (node: NodeId): boolean => hints.applyLagMsOf(node, group) > 0;
       return allDomains.map((domains) => ({
         group,
         domain: domains.kind,
-        risk: domains.riskOf({ replicas, voterSets, isWorking, links }),
+        risk: domains.riskOf({ replicas, voterSets, isWorking, lags, links }),
       }));
     });
   }

@@ -10,10 +10,11 @@ export interface QuorumRisk {
   /**
    * - `placement`: the quorum depends on several replicas in one machine or zone, although the cluster spans others.
    * - `outage`: the group would survive if all its replicas were working.
+   * - `lag`: a quorum would remain, but would serve nothing until one of its replicas had applied its entries.
    * - `network`: enough replicas would remain, but they could not reach each other.
    * - `size`: there are too few replicas, machines or zones, as in a cluster on one host.
    */
-  readonly cause: "placement" | "outage" | "network" | "size";
+  readonly cause: "placement" | "outage" | "lag" | "network" | "size";
   /** The nodes, machines or zones that the group cannot lose. */
   readonly dependsOn: readonly string[];
 }
@@ -24,6 +25,8 @@ export interface GroupVoters {
   readonly voterSets: readonly (readonly ReplicaId[])[];
   readonly links: LinkGraph;
   isWorking(node: NodeId): boolean;
+  /** The node's replica lags in applying. It counts for a quorum, but could not serve as the leader. */
+  lags(node: NodeId): boolean;
 }
 
 /** True if a working voter reaches a majority of each voter set without the lost nodes. */
@@ -84,8 +87,17 @@ export class FailureDomains {
   riskOf(group: GroupVoters): QuorumRisk | undefined {
     const risk = this.#riskOfReplicas(group);
     const needed = this.#neededForLinks(group);
-    if (needed.length === 0) return risk;
-    return { cause: risk?.cause ?? "network", dependsOn: [...new Set([...(risk?.dependsOn ?? []), ...needed])].sort() };
+    const dependsOn = [...new Set([...(risk?.dependsOn ?? []), ...needed, ...this.#neededForLeader(group)])].sort();
+    if (dependsOn.length === 0) return risk;
+    return { cause: risk?.cause ?? (needed.length > 0 ? "network" : "lag"), dependsOn };
+  }
+
+  /** Returns the domains without which only voters that lag would remain. */
+  #neededForLeader(group: GroupVoters): string[] {
+    const nodes = workingVotersOf(group).map(({ node }) => node);
+    const prompt = nodes.filter((node) => !group.lags(node));
+    const domains = nodes.flatMap((node) => this.#names.get(node) ?? []);
+    return domains.filter((lost) => prompt.every((node) => this.#names.get(node) === lost));
   }
 
   /** A group can depend on a relay that has none of its replicas. */

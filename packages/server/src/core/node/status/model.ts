@@ -213,6 +213,10 @@ export interface GroupStatus {
   readonly keys: number;
   /** The number of entries by which the replica lags its leader, or 0 if the lag is normal for a follower. */
   readonly behind: number;
+  /** The estimated time to apply the committed entries, if the replica lags in applying. It could serve only after that. */
+  readonly applyLagMs?: number | undefined;
+  /** Set if the replica stores no more entries until it has applied some, because the WAL has no room for them. */
+  readonly refusesAppends?: boolean | undefined;
   /** The error that has stopped the replica, if any. */
   readonly stopped: string | undefined;
   /** The corruption that was found in the replica's rows, if any. Such a replica votes but serves no requests. */
@@ -296,6 +300,7 @@ export interface Problem {
     | "replica-mismatch"
     | "catching-up"
     | "learner-waiting"
+    | "apply-lag"
     | "behind"
     | "index-failed"
     | "index-blocked"

@@ -96,7 +96,7 @@ function toLevelsStatus(levels: NodeLevels): LevelsStatus {
 function toGroupStatus(state: ReplicaState): GroupStatus {
   const { group, replica, role, term, level, leader, applied, commit, lastIndex, keys, behind, stopped, damaged } =
     state;
-  const { copies = [], receivedBytes = 0 } = state;
+  const { copies = [], receivedBytes = 0, applyLagMs = 0 } = state;
   return {
     group,
     replica,
@@ -109,6 +109,8 @@ function toGroupStatus(state: ReplicaState): GroupStatus {
     lastIndex,
     keys,
     behind,
+    ...(applyLagMs > 0 && { applyLagMs }),
+    ...(state.refusesAppends === true && { refusesAppends: true }),
     stopped,
     damaged,
     check: state.check,

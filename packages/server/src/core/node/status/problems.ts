@@ -115,7 +115,7 @@ function lagProblems(node: NodeObservations): Problem[] {
   const entries = running.reduce((sum, { behind }) => sum + behind, 0);
   const lag = entries === 0 ? "" : `: ${entries} ${entries === 1 ? "entry" : "entries"} behind`;
   const waiting = running.filter((replica) => waitsForSecondLearner(node, replica));
-  const problems = waitingLearnerProblems(node, waiting);
+  const problems = [...applyLagProblems(node), ...waitingLearnerProblems(node, waiting)];
   const catchingUp = [
     ...(node.bootstrapWaitsFor.length > 0 ? [] : groupsNotCreated(node)),
     ...running
@@ -133,6 +133,18 @@ function lagProblems(node: NodeObservations): Problem[] {
     { kind: "behind", unready: false, text: `behind in ${describeGroups(node.map, lagging)}${lag}` },
     ...problems,
   ];
+}
+
+/** Such a replica could not take over from its leader, so a rolling restart must wait for it. */
+function applyLagProblems({ map, replicas }: NodeObservations): Problem[] {
+  const lagging = replicas.filter(({ applyLagMs = 0 }) => applyLagMs > 0);
+  if (lagging.length === 0) return [];
+  const groups = lagging.map(({ group }) => group);
+  const seconds = Math.ceil(Math.max(...lagging.map(({ applyLagMs = 0 }) => applyLagMs)) / 1_000);
+  const isFull = lagging.some(({ refusesAppends }) => refusesAppends === true);
+  const full = isFull ? ", and the write-ahead log has no room for more" : "";
+  const text = `lags in applying in ${describeGroups(map, groups)}: the stored entries need about ${seconds} s${full}`;
+  return [{ kind: "apply-lag", unready: groups.some((group) => affectsReadiness(map, group)), text }];
 }
 
 /**

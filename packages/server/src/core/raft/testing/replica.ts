@@ -54,6 +54,8 @@ export interface DiskState {
   /** The entries after `truncated`, without gaps. */
   entries: Entry[];
   machine: MachineState;
+  /** The replica starts with its committed entries as a backlog. */
+  lags?: boolean;
 }
 
 export const confStateOf = (voters: readonly number[], learners: readonly number[] = []): ConfState => ({
@@ -103,6 +105,8 @@ export class Replica implements RaftEvents {
   diskIsFast = true;
   /** If false, the test must provide the snapshots and old entries that the Raft core requests. */
   helps = true;
+  /** If set, committed entries are released and collected here instead of being applied. */
+  backlog: Entry[] | undefined;
 
   constructor(
     id: ReplicaId,
@@ -136,6 +140,9 @@ export class Replica implements RaftEvents {
       if (runs.at(-1)?.term !== entry.term) runs.push({ first: entry.index, term: entry.term });
     }
     const applied = disk.machine.position.index;
+    const delivered = disk.lags === true ? Math.max(disk.hardState.commit, applied) : applied;
+    if (disk.lags === true)
+      this.backlog = disk.entries.filter((entry) => entry.index > applied && entry.index <= delivered);
     this.core.open({
       group: GROUP,
       replica: this.id,
@@ -145,7 +152,8 @@ export class Replica implements RaftEvents {
       truncated: disk.truncated,
       termRuns: runs,
       last: index(last),
-      entries: disk.entries.filter((entry) => entry.index > applied),
+      entries: disk.entries.filter((entry) => entry.index > delivered),
+      lastReleasedChange: this.backlog?.findLast(({ kind }) => kind !== EntryKind.normal)?.index,
     });
   }
 
@@ -226,8 +234,15 @@ export class Replica implements RaftEvents {
   }
 
   onCommitted(_group: GroupId, entries: readonly Entry[]): void {
-    for (const entry of entries) this.#apply(entry);
+    if (this.backlog === undefined) for (const entry of entries) this.#apply(entry);
+    else this.core.release(GROUP, (entries.at(-1) as Entry).index);
+    this.backlog?.push(...entries);
     this.#observer.note(this, `commits ${entries.map(describeEntry).join(", ")}`);
+  }
+
+  applyBacklog(): void {
+    for (const entry of this.backlog ?? []) this.#apply(entry);
+    this.backlog = undefined;
   }
 
   onConfState(_group: GroupId, confState: ConfState): void {

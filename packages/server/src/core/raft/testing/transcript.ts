@@ -113,6 +113,16 @@ class Run {
       for (const context of contexts) replica.core.readIndex(GROUP, Number(context), false);
     }),
 
+    // applying: after `lag`, also across restarts, the replica releases its committed entries and applies none
+    lag: this.#with((replica) => {
+      replica.disk.lags = true;
+      replica.backlog = [];
+    }),
+    apply: this.#with((replica) => {
+      replica.disk.lags = false;
+      replica.applyBacklog();
+    }),
+
     // the disk
     slow: ([id]) => {
       this.#replica(id).diskIsFast = false;

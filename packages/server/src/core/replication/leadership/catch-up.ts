@@ -71,7 +71,7 @@ export class CatchUp {
   }
 
   /** Returns the index that a follower has by now, unless it lags. */
-  dueIndexOf(group: GroupId): number {
+  #dueIndexOf(group: GroupId): number {
     const known = this.#reported.get(group);
     return Math.max(known?.target ?? 0, known?.previous ?? 0);
   }
@@ -80,6 +80,6 @@ export class CatchUp {
   entriesBehind(replica: Replica): number {
     const known = this.#reported.get(replica.group);
     if (replica.leads || known === undefined) return 0;
-    return replica.applied < this.dueIndexOf(replica.group) ? known.latest - replica.applied : 0;
+    return replica.applied < this.#dueIndexOf(replica.group) ? known.latest - replica.applied : 0;
   }
 }

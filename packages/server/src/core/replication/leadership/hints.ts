@@ -81,6 +81,7 @@ export interface LeaderHintsDependencies {
  * - the match index of the group's slowest member, so that followers also keep the entries that it lacks
  * - the leader's last log index, and its group's format level
  * - whether each replica with indexes can answer searches
+ * - which replicas lag in applying, and by how much
  * - the node's map version, clock and format levels, and whether it is eligible to lead and has the capacity
  *
  * Any hint may be lost or delayed, so correctness never depends on one.
@@ -97,6 +98,7 @@ export class LeaderHints {
   readonly #overloaded: Set<NodeId> = new Set();
   readonly #voteOnlyGroups: Map<NodeId, readonly GroupId[]> = new Map();
   readonly #indexStates: Map<NodeId, ReadonlyMap<GroupId, IndexState>> = new Map();
+  readonly #applyLagsMs: Map<NodeId, ReadonlyMap<GroupId, number>> = new Map();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
 
   constructor(deps: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
@@ -173,6 +175,12 @@ export class LeaderHints {
     return this.#voteOnlyGroups.get(node)?.includes(group) === true;
   }
 
+  /** See `Replica.applyLagMs`. It is 0 for a node that has not reported a lag, as older releases never do. */
+  applyLagMsOf(node: NodeId, group: GroupId): number {
+    if (node === this.#deps.self) return this.#deps.replicas.get(group)?.applyLagMs ?? 0;
+    return this.#applyLagsMs.get(node)?.get(group) ?? 0;
+  }
+
   hasIndexes(group: GroupId): boolean {
     for (const states of this.#indexStates.values()) if (states.has(group)) return true;
     return this.indexStateOf(this.#deps.self, group) !== undefined;
@@ -201,6 +209,7 @@ export class LeaderHints {
     this.#overloaded.delete(node);
     this.#voteOnlyGroups.delete(node);
     this.#indexStates.delete(node);
+    this.#applyLagsMs.delete(node);
     this.#deps.clock.forget(node);
     this.#deps.quiescence.forget(node);
     for (const replica of this.#deps.replicas.values()) {
@@ -227,8 +236,10 @@ export class LeaderHints {
     const groups: GroupHint[] = [];
     const voteOnlyGroups: GroupId[] = [];
     let indexStates: Map<GroupId, IndexState> | undefined;
+    let applyLagsMs: Map<GroupId, number> | undefined;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves) voteOnlyGroups.push(replica.group);
+      if (replica.applyLagMs > 0) applyLagsMs = (applyLagsMs ?? new Map()).set(replica.group, replica.applyLagMs);
       const indexState = this.indexStateOf(self, replica.group);
       if (indexState !== undefined) indexStates = (indexStates ?? new Map()).set(replica.group, indexState);
       if (!replica.leads) continue;
@@ -253,7 +264,8 @@ export class LeaderHints {
     const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
     const state = { mapVersion: map.version, isIneligible, isOverloaded: executionLoad.isOverloaded, wallMs };
-    const hints = { ...state, groups, voteOnlyGroups, levels, hashSeeds, ...(indexStates && { indexStates }) };
+    const ofReplicas = { voteOnlyGroups, ...(indexStates && { indexStates }), ...(applyLagsMs && { applyLagsMs }) };
+    const hints = { ...state, ...ofReplicas, groups, levels, hashSeeds };
     const message = encodeHints(hints);
     for (const node of nodes) {
       if (node === self || !links.isUp(node)) continue;
@@ -292,6 +304,8 @@ export class LeaderHints {
     else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
     if (hints.indexStates === undefined) this.#indexStates.delete(from);
     else this.#indexStates.set(from, hints.indexStates);
+    if (hints.applyLagsMs === undefined) this.#applyLagsMs.delete(from);
+    else this.#applyLagsMs.set(from, hints.applyLagsMs);
     const nowMs = this.#deps.env.monotonicMs();
     const reportsOffsets = hints.levels !== undefined && rulesAt(hints.levels.newest).reportsClockOffsets;
     const reportedMs = reportsOffsets ? (hints.clockOffsetMs ?? 0) : undefined;

@@ -5,6 +5,8 @@
  * - Hints may be lost or delayed, so correctness never depends on them.
  * - The node's time steps only if a majority of the wall clocks agrees.
  * - The meta group's leader gives way only if its node is ineligible or its replica must go.
+ * - A replica that lags in applying gets a leadership only from a leader that cannot go on, and keeps one that it has won
+ *   only while no other voter can serve.
  * - Among equally healthy members, one that can answer searches leads. Health and shutdowns never wait for an index.
  * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *

@@ -72,7 +72,9 @@ function leadersOf({ members: drawn, firstLeader, coordinator, batches, redirect
           health: CONDITIONS[condition][1],
           hasMoreLinks: links > leader.links,
           lacksIndexes,
-          matched: lags ? 0 : 1,
+          // A member lags either in storing or in applying.
+          matched: lags && at % 2 === 0 ? 0 : 1,
+          applyLagMs: lags && at % 2 === 1 ? 5_000 : 0,
         })),
       staying: staying.map(({ node }) => node),
       attracting: staying.filter(({ isOverloaded }) => !isOverloaded).map(({ node }) => node),

@@ -12,15 +12,23 @@ export interface Candidate {
   readonly lacksIndexes: boolean;
   /** Undefined if the member has not answered the leader recently. */
   readonly matched: number | undefined;
+  /** The time that the member needs to apply its committed entries, or 0 if it could serve at once. */
+  readonly applyLagMs: number;
 }
 
 /** What a leader knows about its group. */
 export interface LeaderView {
   readonly self: NodeId;
-  /** A failing leader must go at once. An ineligible one can wait until its successor has caught up. */
-  readonly health: "eligible" | "ineligible" | "failing";
+  /**
+   * - An ineligible leader can wait until its successor has caught up.
+   * - A lagging one has just been elected, and serves nothing until it has applied its entries.
+   * - A failing one must go at once, but serves better than a member that lags.
+   * - A disabled one serves nothing, or is about to exit.
+   */
+  readonly health: "eligible" | "ineligible" | "lagging" | "failing" | "disabled";
   /** As for a candidate, but only once the other members have had the time to report the same. */
   readonly lacksIndexes: boolean;
+  /** The index that a member must have in order to be current. */
   readonly applied: number;
   readonly candidates: readonly Candidate[];
   /** The members' nodes that are not leaving. The first is the preferred one. */
@@ -34,18 +42,29 @@ export interface LeaderView {
 
 /**
  * Returns the member that should take over now, if any. Members rank by health, then indexes, then traffic, then preference.
+ * A member that lags in applying takes over only from a disabled leader, and only if no other can.
  *
  * Leaders come to rest, because an unhealthy leader gives way only to better health or more links, a healthy one only to
  * a healthy member whose indexes are no worse, and the traffic that draws a leader to a node also keeps it there.
  */
 export function chooseSuccessor(view: LeaderView): Candidate | undefined {
+  const successor = choosePromptSuccessor(view);
+  if (successor !== undefined || view.health !== "disabled") return successor;
+  const laggards = view.candidates.filter(({ matched, health }) => matched !== undefined && health !== "ineligible");
+  return laggards.sort((a, b) => a.applyLagMs - b.applyLagMs)[0];
+}
+
+/** Chooses among the members that can serve at once. */
+function choosePromptSuccessor(view: LeaderView): Candidate | undefined {
   const { health, applied, candidates, staying } = view;
-  const active = candidates.filter(({ matched }) => matched !== undefined);
+  const active = candidates.filter(({ matched, applyLagMs }) => matched !== undefined && applyLagMs === 0);
   active.sort((a, b) => (b.matched ?? 0) - (a.matched ?? 0));
   const fallbacks = active.filter((one) => one.health === "fallback");
-  const isCurrent = ({ matched }: Candidate): boolean => matched !== undefined && matched >= applied;
-  if (health === "failing") {
+  const isCurrent = (one: Candidate): boolean => active.includes(one) && (one.matched ?? 0) >= applied;
+  if (health !== "eligible" && health !== "ineligible") {
     const eligible = active.filter((one) => one.health === "steady" || one.health === "eligible");
+    // A member that lacks entries may lag even more once it has them.
+    if (health === "lagging") return [...eligible, ...fallbacks].find(isCurrent);
     return eligible.find((one) => !one.lacksIndexes && isCurrent(one)) ?? eligible[0] ?? fallbacks[0];
   }
   const steady = candidates.filter((one) => one.health === "steady" && staying.includes(one.node));

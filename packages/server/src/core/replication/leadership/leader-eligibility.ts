@@ -55,6 +55,11 @@ export class LeaderEligibility {
     return isDue || (this.diskFull && tick % ELECTION_TICKS === 0);
   }
 
+  /** True if the node's leaders serve no writes, or are about to exit. */
+  get isDisabled(): boolean {
+    return this.shuttingDown || this.diskStalled || this.#clock.isDisputed;
+  }
+
   /** True if other nodes should lead instead of this one. */
   get isIneligible(): boolean {
     return this.diskUnhealthy || this.linksUnhealthy || this.hasOtherObstacle;

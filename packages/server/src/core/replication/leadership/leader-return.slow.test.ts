@@ -40,7 +40,13 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags = 0, hasClients, isPeerLe
     self,
     map: { current },
     replicas: new Map(groups.map((group) => [group, { ...state, group, id, leads: self === PEER }])),
-    hints: { isUp: () => true, isSteady: () => true, isOverloaded: () => false, isVoteOnly: () => false },
+    hints: {
+      isUp: () => true,
+      isSteady: () => true,
+      isOverloaded: () => false,
+      isVoteOnly: () => false,
+      applyLagMsOf: () => 0,
+    },
     eligibility: new LeaderEligibility({ isDisputed: false }),
     traffic: {
       tick: () => true,

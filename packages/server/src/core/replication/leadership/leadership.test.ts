@@ -25,6 +25,7 @@ const steadyHints = (isUp: (node: NodeId) => boolean): LeadershipDependencies["h
   isOverloaded: () => false,
   isVoteOnly: () => false,
   indexStateOf: () => undefined,
+  applyLagMsOf: () => 0,
 });
 
 /** One node of a group with three members: the preferred leader, or another node chosen by position. */

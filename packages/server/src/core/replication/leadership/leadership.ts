@@ -35,7 +35,7 @@ export interface LeadershipDependencies {
   /** What other nodes report about their eligibility to lead. */
   readonly hints: Pick<
     LeaderHints,
-    "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly" | "indexStateOf"
+    "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly" | "indexStateOf" | "applyLagMsOf"
   >;
   readonly diskReports: ReadonlyMap<NodeId, DiskReport>;
   /** Whether this node itself may lead. */
@@ -65,7 +65,8 @@ interface Failover {
  * - It fails over at once when a leader's process has certainly exited, which is when its address refuses connections.
  *   All other failures are left to the timeout in `Elections`, because campaigning against a live leader only disrupts it.
  * - It transfers each leadership to the member that `chooseSuccessor` names. A restarted node gets only the one that it
- *   invites (see `LeaderReturn`).
+ *   invites (see `LeaderReturn`). A replica that lags in applying campaigns last. It still wins if it has the longest log,
+ *   and then hands the leadership over as soon as another voter has its entries.
  */
 export class Leadership {
   readonly #deps: LeadershipDependencies;
@@ -122,6 +123,10 @@ export class Leadership {
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
     const { self, hints, eligibility } = this.#deps;
+    const lagMsOf = ({ node }: ReplicaInfo): number => hints.applyLagMsOf(node, replica.group);
+    // Any replica that can serve at once is better than a laggard.
+    const faster = living.filter((member) => lagMsOf(member) < replica.applyLagMs);
+    if (faster.length > 0) return living.length + faster.length;
     const isEligiblePeer = ({ node }: ReplicaInfo): boolean => node !== self && !hints.isIneligible(node);
     // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
     if (eligibility.isIneligible) return living.some(isEligiblePeer) ? living.length + rank : rank;
@@ -139,7 +144,7 @@ export class Leadership {
   campaignWherePreferred(): void {
     if (this.#deps.eligibility.isIneligible) return;
     for (const replica of this.#deps.replicas.values()) {
-      if (!replica.serves || replica.leader !== 0 || replica.electing) continue;
+      if (!replica.serves || replica.leader !== 0 || replica.electing || replica.applyLagMs > 0) continue;
       const members = membersOf(this.#deps.map.current, replica.group);
       const reachable = members.filter((member) => this.#deps.hints.isUp(member.node)).length;
       const preferred = preferredLeader(this.#deps.map.current, replica.group);
@@ -154,7 +159,9 @@ export class Leadership {
     for (const replica of replicas.values()) {
       this.#tickFailover(replica);
       // A leader that does not serve would step down after an election timeout. A transfer avoids that wait.
-      if (replica.role === Role.leader && (isFailing || !replica.serves)) this.#transfer(replica, "failing");
+      if (replica.role === Role.leader && (isFailing || !replica.serves)) this.#transferUrgently(replica);
+      else if (replica.applyLagMs > 0 && replica.leadsWithOldEntries && this.#transfer(replica, "lagging"))
+        coverageProbe("leadership: handed over by a laggard");
     }
     const hasWindowEnded = traffic.tick(nowMs, this.#leads, coordinatorOf(map.current));
     this.#countWindowsLed(hasWindowEnded);
@@ -234,7 +241,11 @@ export class Leadership {
   /** Gives up the leaderships without waiting for a tick. Returns the number of groups that have a successor. */
   transferAll(keeps?: (replica: Replica) => boolean): number {
     const leaders = [...this.#deps.replicas.values()].filter((replica) => replica.leads && keeps?.(replica) !== true);
-    return leaders.filter((leader) => this.#transfer(leader, "failing")).length;
+    return leaders.filter((leader) => this.#transferUrgently(leader)).length;
+  }
+
+  #transferUrgently(leader: Replica): boolean {
+    return this.#transfer(leader, leader.serves && !this.#deps.eligibility.isDisabled ? "failing" : "disabled");
   }
 
   /** Starts a transfer that is not urgent. It waits for long work, unless poor links would prolong that work. */
@@ -286,7 +297,8 @@ export class Leadership {
 
   #viewOf(leader: Replica, health: LeaderView["health"]): LeaderView {
     const { self, raft, hints, traffic } = this.#deps;
-    const { group, applied } = leader;
+    const { group } = leader;
+    const applied = health === "lagging" ? leader.lastIndex : leader.applied;
     const map = this.#deps.map.current;
     const staying = stayingMembersOf(map, group).map(({ node }) => node);
     const attracting = staying.filter((one) => clusterSettingsOf(map).leadersFollowTraffic && !hints.isOverloaded(one));
@@ -307,7 +319,8 @@ export class Leadership {
       const matched = progress.find(({ peer, recentActive }) => peer === replica && recentActive)?.matched;
       const hasMoreLinks = eligibility.peersWithMoreLinks.includes(node);
       const lacksIndexes = hasIndexes && hints.indexStateOf(node, group) !== "ready";
-      return { node, replica, health: this.#healthOf(node), hasMoreLinks, lacksIndexes, matched };
+      const applyLagMs = hints.applyLagMsOf(node, group);
+      return { node, replica, health: this.#healthOf(node), hasMoreLinks, lacksIndexes, matched, applyLagMs };
     });
   }
 

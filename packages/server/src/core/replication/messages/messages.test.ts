@@ -129,6 +129,13 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   expect([...encodeHints(indexed)]).toEqual([...encodeHints(behind), 1, 0, 0, 0, 3, 0, 0, 0, 1]);
   expect(received(encodeHints(indexed), decodeHints)).toEqual(indexed);
   expect(received(encodeHints({ ...seeded, indexStates }), decodeHints)).toEqual({ ...indexed, clockOffsetMs: 0 });
+  // A laggard is among the vote-only groups for older versions, which do not read the last field.
+  const lagging = { ...indexed, voteOnlyGroups: [groupId(4)], applyLagsMs: new Map([[groupId(5), 258]]) };
+  const asVoteOnly = encodeHints({ ...indexed, voteOnlyGroups: [groupId(4), groupId(5)] });
+  expect([...encodeHints(lagging)]).toEqual([...asVoteOnly, 1, 0, 0, 0, 5, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0]);
+  expect(received(encodeHints(lagging), decodeHints)).toEqual(lagging);
+  const { applyLagsMs } = lagging;
+  expect(received(encodeHints({ ...seeded, applyLagsMs }), decodeHints)).toMatchObject({ applyLagsMs });
   // An older version reads the fields that it knows and ignores the rest.
   const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
   expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);

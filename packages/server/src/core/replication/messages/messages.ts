@@ -94,6 +94,8 @@ export interface Hints {
   readonly clockOffsetMs?: number;
   /** The state of each of the sender's replicas that has indexes. It is sent only with `hashSeeds`. */
   readonly indexStates?: ReadonlyMap<GroupId, IndexState>;
+  /** The estimated lag in applying of each of the sender's replicas that lags. It is sent only with `hashSeeds`. */
+  readonly applyLagsMs?: ReadonlyMap<GroupId, number>;
 }
 
 /** A Pub/Sub message. Channels and shard channels have separate namespaces. */
@@ -262,7 +264,9 @@ export function encodeHints(hints: Hints): Uint8Array {
   out.u64(Math.max(0, Math.floor(hints.wallMs)));
   // These fields follow those that older versions read, so older versions ignore them.
   for (const { last } of hints.groups) if (last !== undefined) out.u64(last);
-  const { voteOnlyGroups = [], levels } = hints;
+  const { levels, applyLagsMs } = hints;
+  // Older releases know no lag. They give no leadership to a vote-only replica, so a laggard is listed as one too.
+  const voteOnlyGroups = [...(hints.voteOnlyGroups ?? []), ...(applyLagsMs?.keys() ?? [])];
   if (voteOnlyGroups.length === 0 && levels === undefined) return out.view();
   out.u32(voteOnlyGroups.length);
   for (const group of voteOnlyGroups) out.u32(group);
@@ -273,7 +277,7 @@ export function encodeHints(hints: Hints): Uint8Array {
   if (hints.hashSeeds === undefined) return out.view();
   out.u16(levels.createdLevel ?? 0);
   for (const seed of hints.hashSeeds) out.u32(seed);
-  const { isOverloaded = false, indexStates } = hints;
+  const { isOverloaded = false, indexStates = applyLagsMs && new Map() } = hints;
   // An omitted offset means the same as 0.
   const clockOffsetMs = hints.clockOffsetMs ?? (indexStates === undefined ? undefined : 0);
   if (isOverloaded || clockOffsetMs !== undefined) out.u8(isOverloaded ? 1 : 0);
@@ -281,7 +285,22 @@ export function encodeHints(hints: Hints): Uint8Array {
   out.u8(clockOffsetMs < 0 ? 1 : 0);
   out.u64(Math.round(Math.abs(clockOffsetMs)));
   if (indexStates !== undefined) encodeIndexStates(out, indexStates);
+  if (applyLagsMs !== undefined) encodeApplyLags(out, applyLagsMs);
   return out.view();
+}
+
+function encodeApplyLags(out: ByteWriter, lagsMs: ReadonlyMap<GroupId, number>): void {
+  out.u32(lagsMs.size);
+  for (const [group, ms] of lagsMs) {
+    out.u32(group);
+    out.u64(ms);
+  }
+}
+
+function decodeApplyLags(input: ByteReader, listed: readonly GroupId[]): Pick<Hints, "applyLagsMs" | "voteOnlyGroups"> {
+  const applyLagsMs = new Map<GroupId, number>();
+  for (let left = input.u32(); left > 0; left -= 1) applyLagsMs.set(groupId(input.u32()), input.u64());
+  return { applyLagsMs, voteOnlyGroups: listed.filter((group) => !applyLagsMs.has(group)) };
 }
 
 function encodeIndexStates(out: ByteWriter, states: ReadonlyMap<GroupId, IndexState>): void {
@@ -362,7 +381,8 @@ export function decodeHints(input: ByteReader): Hints {
   const load = input.remaining > 0 && input.u8() === 1 ? { isOverloaded: true } : {};
   const clock = input.remaining > 0 ? { clockOffsetMs: (input.u8() === 1 ? -1 : 1) * input.u64() } : {};
   const indexes = input.remaining > 0 ? { indexStates: decodeIndexStates(input) } : {};
-  const further = { hashSeeds, ...load, ...clock, ...indexes };
+  const lags = input.remaining > 0 ? decodeApplyLags(input, voteOnlyGroups) : {};
+  const further = { hashSeeds, ...load, ...clock, ...indexes, ...lags };
   return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, ...further };
 }
 

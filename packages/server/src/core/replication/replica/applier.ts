@@ -10,6 +10,7 @@ import type { CacheMiss, CommandGate, StateMachine } from "../../execution/state
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
+import { CommittedEntries } from "./committed-entries.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import type { Proposal } from "./proposal-builder.ts";
 import type { Proposals } from "./proposals.ts";
@@ -31,6 +32,7 @@ export interface ApplyingReplica extends ReplicaView {
 export class Applier {
   /** Set when the next command has failed too often. Nothing is applied until the owner clears it. */
   stop: CommandStop | undefined;
+  readonly entries: CommittedEntries;
   readonly #node: NodeServices;
   readonly #replica: ApplyingReplica;
   readonly #keyspace: Keyspace;
@@ -55,23 +57,20 @@ export class Applier {
     keyspace: Keyspace,
     stateMachine: StateMachine,
     proposals: Proposals,
+    entries: CommittedEntries = new CommittedEntries(node, replica),
   ) {
+    this.entries = entries;
     this.#node = node;
     this.#replica = replica;
     this.#keyspace = keyspace;
     this.#stateMachine = stateMachine;
     this.#proposals = proposals;
-    this.#queue = new ApplyQueue(node.store, keyspace, stateMachine, () => replica.wake());
+    this.#queue = new ApplyQueue(entries, node.store, keyspace, stateMachine, () => replica.wake());
   }
 
   /** The number of committed entries that have not been applied completely. */
   get length(): number {
     return this.#queue.length;
-  }
-
-  /** The size of those entries. */
-  get bytes(): number {
-    return this.#queue.bytes;
   }
 
   get hasRecentMisses(): boolean {
@@ -94,7 +93,7 @@ export class Applier {
   }
 
   push(entries: readonly Entry[]): void {
-    this.#queue.push(entries);
+    this.entries.push(entries);
     const last = entries.at(-1);
     if (last !== undefined) this.#replica.requests.applyRate.onCommitted(last.index, this.#node.env.monotonicMs());
   }
@@ -102,6 +101,7 @@ export class Applier {
   /** Stops applying entries to this state machine. */
   close(): void {
     this.#queue.close();
+    this.entries.clear();
   }
 
   /**
@@ -113,7 +113,7 @@ export class Applier {
     // No configuration change can be in progress. The Raft core confirms a change at the start of its next run, and so
     // before it reports any snapshot.
     assert(this.#confChange === undefined, "the Raft core answers a membership change before it accepts a snapshot");
-    this.#queue.close();
+    this.close();
   }
 
   /**
@@ -121,10 +121,10 @@ export class Applier {
    * this to switch to the state machine of a vote-only replica, which runs no commands.
    */
   continueWith(stateMachine: StateMachine): Applier {
-    const next = new Applier(this.#node, this.#replica, this.#keyspace, stateMachine, this.#proposals);
+    const next = new Applier(this.#node, this.#replica, this.#keyspace, stateMachine, this.#proposals, this.entries);
     next.#currentIndex = this.#currentIndex;
     next.#confChange = this.#confChange;
-    next.push(this.#queue.close());
+    this.#queue.close();
     return next;
   }
 
@@ -272,7 +272,7 @@ export class Applier {
 
   /** Records in `taken` how far the look-ahead has come. */
   *#entriesToLookAhead(taken: { lastIndex: Index }): Generator<Entry> {
-    for (const entry of this.#queue.entries()) {
+    for (const entry of this.entries.inMemory()) {
       if (entry.kind !== EntryKind.normal || entry.data.length === 0) continue;
       if (!this.#replica.failures.beginLookAhead(entry)) return;
       taken.lastIndex = entry.index;

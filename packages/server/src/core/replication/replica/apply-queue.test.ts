@@ -6,6 +6,9 @@ import type { Keyspace, RowKey, ScannedKey, ScannedKeys, Store } from "../../sto
 import { flush, makeKeyspace } from "../../storage/store/testing/steps.ts";
 import { row, World as StoreWorld, slotOf } from "../../storage/store/testing/world.ts";
 import { ApplyQueue, PREFETCHED_ROWS_MAX } from "./apply-queue.ts";
+import { CommittedEntries } from "./committed-entries.ts";
+
+const entriesOfLeader = (): CommittedEntries => new CommittedEntries({} as never, { leads: true } as never);
 
 const key = (name: string): RowKey => ({ slot: slot(0), key: name });
 const entry = (at: number): Entry => ({
@@ -29,6 +32,7 @@ class World {
   wanted: readonly RowKey[] = [];
   /** How often the state machine was asked for those rows. */
   looked = 0;
+  readonly entries = entriesOfLeader();
   readonly queue: ApplyQueue;
 
   constructor() {
@@ -53,9 +57,15 @@ class World {
         return this.wanted;
       },
     };
-    this.queue = new ApplyQueue(store, keyspace as unknown as Keyspace, machine as unknown as StateMachine, () => {
-      this.ready += 1;
-    });
+    this.queue = new ApplyQueue(
+      this.entries,
+      store,
+      keyspace as unknown as Keyspace,
+      machine as unknown as StateMachine,
+      () => {
+        this.ready += 1;
+      },
+    );
   }
 
   #count(name: string, by: 1 | -1): void {
@@ -71,7 +81,7 @@ class World {
 
 test("an entry that waits for rows blocks later entries until the rows arrive", () => {
   const world = new World();
-  world.queue.push([entry(1), entry(2)]);
+  world.entries.push([entry(1), entry(2)]);
   expect(world.queue.next()?.index).toBe(1);
   world.queue.wait([key("a")]);
   expect(world.queue.next()).toBeUndefined();
@@ -84,7 +94,7 @@ test("an entry that waits for rows blocks later entries until the rows arrive", 
 
 test("the rows that a command misses stay pinned until it completes, so they cannot evict each other", () => {
   const world = new World();
-  world.queue.push([entry(1)]);
+  world.entries.push([entry(1)]);
   world.queue.wait([key("a")]);
   world.answers.shift()?.();
   world.queue.wait([key("b")]);
@@ -103,14 +113,14 @@ test("appended entries are prefetched only while rows are being missed, and thei
   const world = new World();
   world.queue.prefetch(entry(1));
   expect(world.looked).toBe(0);
-  world.queue.push([entry(1)]);
+  world.entries.push([entry(1)]);
   world.queue.wait([key("a")]);
   world.wanted = [key("b")];
   world.queue.prefetch(entry(2));
   world.answers.splice(0).forEach((answer) => answer());
   world.queue.applied(index(1));
   expect(world.held).toBe("b");
-  world.queue.push([entry(2)]);
+  world.entries.push([entry(2)]);
   world.queue.applied(index(2));
   expect(world.held).toBe("");
 
@@ -125,7 +135,7 @@ test("a replica that falls behind prefetches only a limited number of rows, and 
   const append = (at: number): void => {
     world.wanted = Array.from({ length: 5_000 }, (_, number) => key(`${at}:${number}`));
     world.queue.prefetch(entry(at));
-    world.queue.push([entry(at)]);
+    world.entries.push([entry(at)]);
     world.answers.splice(0).forEach((answer) => answer());
   };
   world.queue.wait([]);
@@ -151,7 +161,9 @@ test("the prefetch of an entry that needs none of its many rows keeps no pins, a
   world.open(0, world.engine, { cacheBytesMax: 0, fetchedBytesMax: 16 * 1024 * 1024 });
   const store = world.store as Store;
   const keyspace = store.keyspaces[0] as Keyspace;
+  const entries = entriesOfLeader();
   const queue = new ApplyQueue(
+    entries,
     store,
     keyspace,
     { rowsToPrefetch: () => rows } as unknown as StateMachine,
@@ -161,22 +173,22 @@ test("the prefetch of an entry that needs none of its many rows keeps no pins, a
   queue.wait(rows.slice(0, 1));
   queue.prefetch(entry(2));
   world.runUntilIdle();
-  queue.push([entry(2)]);
+  entries.push([entry(2)]);
   queue.applied(index(2));
   world.runUntilIdle();
   expect(store.stats.pinnedBytes).toBe(0);
   world.get((done) => keyspace.fetch(rows.slice(-1), done, "background"));
 });
 
-test("a closed queue keeps nothing pinned, even if rows arrive later, and returns the entries not fully applied", () => {
+test("a closed queue keeps nothing pinned, even if rows arrive later", () => {
   const world = new World();
-  world.queue.push([entry(1), entry(2)]);
+  world.entries.push([entry(1), entry(2)]);
   world.queue.wait([key("a")]);
   world.wanted = [key("b")];
   world.queue.prefetch(entry(2));
   world.answers.shift()?.();
   expect(world.held).toBe("a");
-  expect(world.queue.close().map((each) => each.index)).toEqual([1, 2]);
+  world.queue.close();
   world.answers.shift()?.();
   expect(world.held).toBe("");
 });
@@ -195,7 +207,7 @@ test("an undecodable entry causes no error before it is applied, because it may 
 
 test("a command that needs all keys waits for the whole scan, and blocks later commands", () => {
   const world = new World();
-  world.queue.push([entry(1)]);
+  world.entries.push([entry(1)]);
   world.queue.waitForKeys(0);
   expect(world.queue.next()).toBeUndefined();
   const upTo = { slot: slot(0), key: "b" };

@@ -3,6 +3,7 @@ import { type KeysToList, type StateMachine } from "../../execution/state-machin
 import { type Entry, EntryKind } from "../../raft/index.ts";
 import type { FetchPriority, Keyspace, Pins, RowToFetch, Store } from "../../storage/store/index.ts";
 import { listKeys } from "./all-keys.ts";
+import type { CommittedEntries } from "./committed-entries.ts";
 
 /**
  * The rows of one look-ahead are fetched up to this size. Those of earlier ones stay pinned up to this size and number.
@@ -48,8 +49,7 @@ const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: fals
  * reading overlaps with replication. As long as there is no cache miss, entries are not decoded in advance.
  */
 export class ApplyQueue {
-  /** The size of the entries that have not been applied completely. */
-  bytes = 0;
+  readonly #entries: CommittedEntries;
   readonly #store: Pick<Store, "scanKeys">;
   readonly #keyspace: Keyspace;
   readonly #stateMachine: StateMachine;
@@ -63,12 +63,16 @@ export class ApplyQueue {
   #lookAheads: LookAheadRows[] = [];
   /** How many more appended entries are decoded for prefetching. */
   #entriesToPrefetch = 0;
-  /** An applied entry is cleared at once, because the queue of a replica that is catching up never empties. */
-  #entries: (Entry | undefined)[] = [];
-  #nextAt = 0;
 
   /** `ready` is called when the rows that the current command waits for have arrived. */
-  constructor(store: Pick<Store, "scanKeys">, keyspace: Keyspace, stateMachine: StateMachine, ready: () => void) {
+  constructor(
+    entries: CommittedEntries,
+    store: Pick<Store, "scanKeys">,
+    keyspace: Keyspace,
+    stateMachine: StateMachine,
+    ready: () => void,
+  ) {
+    this.#entries = entries;
     this.#store = store;
     this.#keyspace = keyspace;
     this.#stateMachine = stateMachine;
@@ -77,7 +81,7 @@ export class ApplyQueue {
 
   /** The entries that have not been applied completely. */
   get length(): number {
-    return this.#entries.length - this.#nextAt;
+    return this.#entries.length;
   }
 
   /** There were cache misses recently, so applying runs at the speed of the engine. */
@@ -87,12 +91,12 @@ export class ApplyQueue {
 
   /**
    * Prefetches the rows of an entry that was appended to the local log. The entry is not committed and may still be
-   * replaced.
+   * replaced. Behind a backlog, its rows would stay pinned for too long.
    */
   prefetch(entry: Entry): void {
     if (this.#entriesToPrefetch === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;
     const room = PREFETCHED_ROWS_MAX - this.#prefetchedCount;
-    if (room === 0) return;
+    if (room === 0 || this.#entries.backlogLength > 0) return;
     this.#entriesToPrefetch -= 1;
     try {
       const rows = this.#stateMachine.rowsToPrefetch(entry).slice(0, room);
@@ -109,16 +113,9 @@ export class ApplyQueue {
     }
   }
 
-  push(entries: readonly Entry[]): void {
-    for (const entry of entries) {
-      this.#entries.push(entry);
-      this.bytes += entry.data.length;
-    }
-  }
-
-  /** The entry to apply or continue. Returns undefined if there is none, or if its next command waits for rows. */
+  /** The entry to apply or continue. Returns undefined if there is none, or if it or its rows are being read. */
   next(): Entry | undefined {
-    return this.#commandRows.waiting > 0 ? undefined : this.#entries[this.#nextAt];
+    return this.#commandRows.waiting > 0 ? undefined : this.#entries.first;
   }
 
   /** Runs the current command. If that has waited for rows, all that it reads stays pinned until it is done. */
@@ -170,11 +167,6 @@ export class ApplyQueue {
     return this.#prefetched.size > 0 && (this.#prefetched.get(entry.index)?.waiting ?? 0) > 0;
   }
 
-  /** The entries that have not been applied completely, in order. */
-  *entries(): Generator<Entry> {
-    for (let at = this.#nextAt; at < this.#entries.length; at += 1) yield this.#entries[at] as Entry;
-  }
-
   /** Lists keys for the current command. Nothing is applied meanwhile. */
   waitForKeys(wanted: KeysToList): void {
     coverageProbe("replica: command waits for all keys");
@@ -209,34 +201,17 @@ export class ApplyQueue {
       this.#prefetched.delete(index);
       this.#prefetchedCount -= ahead.count;
     }
-    this.bytes -= this.#entries[this.#nextAt]?.data.length ?? 0;
-    this.#entries[this.#nextAt] = undefined;
-    this.#nextAt += 1;
-    if (this.#nextAt === this.#entries.length) {
-      this.#entries = [];
-      this.#nextAt = 0;
-    } else if (this.#nextAt >= 1024) {
-      this.#entries = this.#entries.slice(this.#nextAt);
-      this.#nextAt = 0;
-    }
+    this.#entries.shift();
   }
 
-  /**
-   * Empties the queue because the state is replaced or the replica stops. Returns the entries that were not applied
-   * completely.
-   */
-  close(): readonly Entry[] {
-    const left = this.#entries.filter((entry) => entry !== undefined);
+  /** Unpins all rows, because the state is replaced or the replica stops. */
+  close(): void {
     for (const pinned of this.#prefetched.values()) release(pinned);
     this.#prefetched.clear();
     this.#prefetchedCount = 0;
     this.#releaseLookAheads(Number.POSITIVE_INFINITY);
     release(this.#commandRows);
     this.#commandRows = noPinnedRows();
-    this.#entries = [];
-    this.#nextAt = 0;
-    this.bytes = 0;
-    return left;
   }
 
   #fetch(pinned: PinnedRows, rows: readonly RowToFetch[], urgency: FetchPriority): void {

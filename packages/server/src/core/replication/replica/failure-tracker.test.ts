@@ -36,7 +36,10 @@ class Host {
     const applyMarker = { previous: this.marked, set, clear: set };
     this.marked = undefined;
     const deps = { env: { fatal }, disk: this.disk, map: { current: {} as ClusterMap }, applyMarker };
-    const tracker = new FailureTracker(deps, { ...NAME, last: lastAtStart, entries: this.log.all });
+    const tracker = new FailureTracker(
+      { ...deps, log: walOf(this.log.all) },
+      { ...NAME, applied: index(0), last: lastAtStart },
+    );
     const { machine } = new Replica(1 << 20);
     for (const entry of this.log.all) {
       while (machine.applied.index < entry.index) {
@@ -57,6 +60,10 @@ class Host {
     return "applied";
   }
 }
+
+const walOf = (entries: readonly Entry[]) => ({
+  term: (_: unknown, at: number) => entries.find((entry) => entry.index === at)?.term,
+});
 
 test.each([
   [LEVEL_NEWEST, 1],
@@ -84,7 +91,10 @@ test("a death during a look-ahead is recorded for the entry that ran, which then
       map: { current: {} as ClusterMap },
       applyMarker,
     };
-    return new FailureTracker(deps, { ...NAME, last: entries[1]!.index, entries });
+    return new FailureTracker(
+      { ...deps, log: walOf(entries) },
+      { ...NAME, applied: index(0), last: entries[1]!.index },
+    );
   };
   const first = start();
   expect(entries.map((entry) => first.beginLookAhead(entry))).toEqual([true, true]);

@@ -12,6 +12,7 @@ import {
 import type { ApplyMarker, ApplyPosition, Disk, Env } from "../../env/index.ts";
 import { type CommandGate, type LoggedCommand, type StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind, type GroupStart } from "../../raft/index.ts";
+import type { Log } from "../../storage/wal/index.ts";
 import { type CurrentMap, isSkipped } from "../cluster/index.ts";
 import {
   type ApplyFailure,
@@ -31,6 +32,7 @@ const STACK_LENGTH_MAX = 8_000;
 interface TrackerDependencies {
   readonly env: Pick<Env, "fatal">;
   readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile">;
+  readonly log: Pick<Log, "term">;
   readonly map: CurrentMap;
   readonly applyMarker?: ApplyMarker | undefined;
 }
@@ -67,18 +69,20 @@ export class FailureTracker {
 
   constructor(
     deps: TrackerDependencies,
-    { group, replica, last, entries }: Pick<GroupStart, "group" | "replica" | "last" | "entries">,
+    { group, replica, applied, last }: Pick<GroupStart, "group" | "replica" | "applied" | "last">,
   ) {
     this.#deps = deps;
     this.#name = { group, replica };
     this.#lastAtStart = last;
     this.#records = readApplyFailures(deps.disk, this.#name);
     const death = deps.applyMarker?.previous;
-    if (death?.group === group && entries.some((entry) => isIn(death, entry))) this.#countDeath(death);
-    this.committed = entries.findLast((entry) => this.#hasRecordIn(entry))?.index ?? index(0);
-    for (const entry of entries) this.onAppended(entry);
+    const isUnapplied = ({ lsn, term }: Pick<ApplyFailure, "lsn" | "term">): boolean =>
+      entryIndexOf(lsn) > applied && deps.log.term(group, entryIndexOf(lsn)) === term;
+    if (death?.group === group && isUnapplied(death)) this.#countDeath(death);
+    this.committed = index(Math.max(0, ...this.#records.filter(isUnapplied).map(({ lsn }) => entryIndexOf(lsn))));
   }
 
+  /** Call this for the unapplied entries at the start too. */
   onAppended(entry: Entry): void {
     if (entry.kind !== EntryKind.normal && entry.index > this.lastConfChange) this.lastConfChange = entry.index;
   }

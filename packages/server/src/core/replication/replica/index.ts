@@ -4,7 +4,8 @@
  *
  * `Replica` follows the Raft role, and passes requests to `ReplicaRequests`. From there:
  * - A write is encoded into an entry by `ProposalBuilder`, and tracked by `Proposals` until its outcome is known.
- *   `Applier` applies the committed entry to the state machine, which produces the reply.
+ *   `Applier` applies the committed entry to the state machine, which produces the reply. A replica that lags reads
+ *   its `CommittedEntries` back from the WAL, and `ApplyLag` estimates how long they will take.
  * - A read waits in `ReadIndexQueue` until it is safe to serve. `ReadServer` then runs it on the state machine.
  *
  * `SnapshotTransfers` sends and receives Raft snapshots. `LogHistory` summarizes the log, to detect a split.
@@ -22,6 +23,7 @@
  *   term is unknown.
  * - An expensive read waits for admission control after its ReadIndex round. After the wait, the read can only see
  *   newer data, so the read stays linearizable.
+ * - A follower stores and acknowledges entries without waiting for earlier ones to be applied.
  * - Entries are applied in order, command by command. A command runs when the rows that it needs are in memory.
  * - An exception while a command is applied ends the process before any reply or flush. `FailureTracker` records it.
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
@@ -40,6 +42,7 @@ export {
   readApplyFailures,
   stopsReplica,
 } from "./apply-failures.ts";
+export { ApplyQueue } from "./apply-queue.ts";
 export { ApplyRate } from "./apply-rate.ts";
 export { BackgroundRounds } from "./background-rounds.ts";
 export { BlockedClients } from "./blocked-clients.ts";
@@ -60,7 +63,13 @@ export { PendingRead } from "./pending-read.ts";
 export { ReadIndexQueue } from "./read-index-queue.ts";
 export { ReadLease } from "./read-lease.ts";
 export { ReadServer } from "./read-server.ts";
-export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
+export {
+  positionWithoutRows,
+  type RecoveredReplica,
+  type RecoveryPlan,
+  recoverGroup,
+  unappliedEntriesOf,
+} from "./recover.ts";
 export { RemovalBarrier } from "./removal-barrier.ts";
 export { type HostingNode, Replica } from "./replica.ts";
 export { ReplicaRequests } from "./replica-requests.ts";

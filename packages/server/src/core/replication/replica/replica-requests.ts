@@ -182,6 +182,8 @@ export class ReplicaRequests {
 
   #mayPropose(): boolean {
     const { store } = this.#node;
+    // Unproposed writes can still follow the leadership if this replica hands it over because of its old entries.
+    if (this.#replica.leadsWithOldEntries) return false;
     const hasRoom = !store.full && this.#replica.indexes?.slowsWrites !== true;
     const isReady = this.#pause === undefined && hasRoom && this.proposals.canPropose(this.#replica.term);
     const isOverdue = this.#waitedTicks >= THROTTLED_TICKS_MAX && this.proposals.inLogCount === 0;

@@ -73,7 +73,7 @@ class World {
       setAppliedIndex: () => {},
     };
     const services = { disk: { readFile: () => undefined }, map: { current: {} } };
-    const failures = new FailureTracker(services as never, { ...keyspace, last: index(0), entries: [] });
+    const failures = new FailureTracker(services as never, { ...keyspace, applied: index(0), last: index(0) });
     this.replica = new Replica(this.#dependencies(), keyspace as unknown as Keyspace, failures);
     this.replica.onRole(Role.leader, replicaId(1), term(2));
   }
@@ -106,6 +106,8 @@ class World {
       clock: { timeMs: () => this.nowMs, isFarAhead: () => false },
       env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, setTimer: () => {} },
       raft: raft as unknown as RaftCore,
+      queuedEntryBytesMax: Number.POSITIVE_INFINITY,
+      onLagChanged: () => {},
       log: { pin: () => {}, release: () => {} },
       store: { full: false, addApplyTime: () => undefined },
       largeRequests: LARGE_REQUEST_LIMITS,

@@ -15,13 +15,23 @@ import {
 import { recordEvent } from "../../env/index.ts";
 import type { ShardIndexes } from "../../execution/indexing/index.ts";
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
-import { type ConfState, type DropReason, type Entry, type GroupStart, type Ready, Role } from "../../raft/index.ts";
+import {
+  type ConfState,
+  type DropReason,
+  type Entry,
+  EntryKind,
+  type GroupStart,
+  type Ready,
+  Role,
+} from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
+import { ApplyLag } from "./apply-lag.ts";
 import { BackgroundRounds } from "./background-rounds.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import { LogHistory } from "./log-history.ts";
 import { ReadLease } from "./read-lease.ts";
+import { unappliedEntriesOf } from "./recover.ts";
 import { RemovalBarrier } from "./removal-barrier.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
@@ -34,6 +44,8 @@ export interface HostingNode extends NodeServices {
   wake(replica: Replica): void;
   /** The replica's role, leader or term has changed, or the replica has stopped. */
   roleChanged(replica: Replica): void;
+  /** The replica has begun or ceased to lag in applying. */
+  onLagChanged(): void;
   /** The replica no longer leads, and the outcome of all its proposals is known. */
   onWritesResolved(replica: Replica): void;
 }
@@ -51,7 +63,7 @@ export class Replica implements ReplicaView, StateEvents {
   readonly backgroundRounds: BackgroundRounds;
   readonly failures: FailureTracker;
   readonly history: LogHistory;
-  /** The size of the committed entries that have arrived since the replica stopped at a command. They stay in memory. */
+  /** The size of the committed entries that have arrived since the replica stopped at a command. */
   backlogBytes = 0;
   role: Role = Role.follower;
   leader: ReplicaId = NO_REPLICA;
@@ -87,6 +99,7 @@ export class Replica implements ReplicaView, StateEvents {
   steppedDownMs: number = Number.NEGATIVE_INFINITY;
   readonly removals: RemovalBarrier;
   readonly #node: HostingNode;
+  readonly #applyLag: ApplyLag = new ApplyLag();
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
   /** The id of a proposed configuration change that the Raft core has neither accepted nor dropped yet. */
@@ -139,7 +152,23 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The size of the committed entries that wait to be applied. */
   get unappliedBytes(): number {
-    return this.#state.applier.bytes;
+    return this.#state.applier.entries.bytes;
+  }
+
+  /** True if some of those entries are only in the WAL. */
+  get hasBacklog(): boolean {
+    return this.#state.applier.entries.backlogLength > 0;
+  }
+
+  /** The estimated time to apply those entries, or 0 unless the replica serves and lags (see `ApplyLag`). */
+  get applyLagMs(): number {
+    return this.serves ? this.#applyLag.ms : 0;
+  }
+
+  get leadsWithOldEntries(): boolean {
+    const { applier, stateMachine } = this.#state;
+    if (stateMachine.applied.term === this.term || applier.length === 0) return false;
+    return this.leads && applier.entries.first?.term !== this.term;
   }
 
   get hasRecentMisses(): boolean {
@@ -255,6 +284,7 @@ export class Replica implements ReplicaView, StateEvents {
   tick(nowMs: number, pausedMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
+    this.#estimateLag(nowMs);
     this.failures.forgetThrough(this.applied);
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
@@ -265,6 +295,13 @@ export class Replica implements ReplicaView, StateEvents {
     // This replica may be waiting for room in the memtable. A flush wakes only the replicas whose rows it wrote, so
     // every replica with pending work also wakes on each tick.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
+  }
+
+  #estimateLag(nowMs: number): void {
+    const wasLagging = this.#applyLag.ms > 0;
+    if (this.serves) this.#applyLag.tick(this.#state.applier.entries, nowMs);
+    else this.#applyLag.reset();
+    if (wasLagging !== this.#applyLag.ms > 0) this.#node.onLagChanged();
   }
 
   // --- The Raft core
@@ -383,6 +420,7 @@ export class Replica implements ReplicaView, StateEvents {
     if (proposals.inLogCount > 0) coverageProbe("replica: snapshot hides the outcome of a proposal");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
+    this.#applyLag.reset();
     this.history.onKeyspaceReplaced();
     this.requests.onStateReplaced();
     this.#state.attach();
@@ -392,11 +430,28 @@ export class Replica implements ReplicaView, StateEvents {
 
   // --- Corruption and stopping
 
+  /**
+   * Reads the unapplied entries from the WAL, a few at a time, and queues those up to `commit`. Returns what the Raft core
+   * needs in order to open the group. Call this once, before all else.
+   */
+  loadLog(last: Index, commit: Index): Pick<GroupStart, "entries" | "lastReleasedChange"> {
+    const { history, failures, keyspace } = this;
+    const uncommitted: Entry[] = [];
+    let lastReleasedChange: Index | undefined;
+    history.load(keyspace, this.stateMachine.applied);
+    for (const entry of unappliedEntriesOf(this.#node.log, keyspace, this.applied, last)) {
+      history.append(entry);
+      failures.onAppended(entry);
+      if (entry.index > commit) uncommitted.push(entry);
+      else this.onCommitted([entry]);
+      if (entry.index <= commit && entry.kind !== EntryKind.normal) lastReleasedChange = entry.index;
+    }
+    history.committed = commit;
+    return { entries: uncommitted, lastReleasedChange };
+  }
+
   /** The Raft core has opened the group. */
-  opened({ entries, hardState }: GroupStart): void {
-    this.history.load(this.keyspace, this.stateMachine.applied);
-    for (const entry of entries) this.history.append(entry);
-    this.history.committed = hardState.commit;
+  opened(): void {
     if (this.corruption !== undefined) this.#becomeVoteOnly(this.corruption);
   }
 

@@ -128,6 +128,8 @@ export interface NodeServices {
   /** Counts long-running work, so that the node can warn its peers before it blocks its event loop. */
   readonly meter: WorkMeter;
   readonly largeRequests: LargeRequestLimits;
+  /** A follower keeps about this much of its unapplied entries in memory (see `CommittedEntries`). */
+  readonly queuedEntryBytesMax: number;
   readonly slotLoad: SlotLoad;
   readonly replyGate?: ReplyGate | undefined;
   readonly exceptions: ExceptionHandler;
@@ -194,6 +196,8 @@ export interface ReplicaView {
   /** The commit index, as the Raft core last reported it. This replica has told no other replica a higher one. */
   readonly committed: Index;
   readonly lease: { readonly delaysApplying: boolean };
+  /** The replica leads, and must apply committed entries of earlier terms before it can answer anything. */
+  readonly leadsWithOldEntries: boolean;
   /** The replica is the Raft leader, and `serves` is true. */
   readonly leads: boolean;
   /** The replica is neither stopped nor corrupt. */

@@ -177,12 +177,12 @@ class WriteAheadLog implements Log {
     return this.#groups.get(group)?.termAt(at);
   }
 
-  readNow(group: GroupId, from: Index, to: Index): Entry[] {
+  readNow(group: GroupId, from: Index, to: Index, bytesMax: number = Number.POSITIVE_INFINITY): Entry[] {
     const state = this.#groups.get(group);
     if (from >= to) return [];
     const isInLog = state !== undefined && from > state.truncatedIndex && to <= state.last + 1;
     assert(isInLog, "the log has the requested entries");
-    return this.#reader.readNow(state, from, to);
+    return this.#reader.readNow(state, from, to, bytesMax);
   }
 
   read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void {

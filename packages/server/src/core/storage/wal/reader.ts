@@ -122,10 +122,10 @@ export class EntryReader {
     this.#readNextSpan({ state, spans, entries: [], done });
   }
 
-  /** Reads entries synchronously and without limits. Use this only at startup. */
-  readNow(state: GroupState, from: number, to: number): Entry[] {
+  /** Reads entries synchronously. Use this only at startup. */
+  readNow(state: GroupState, from: number, to: number, bytesMax: number): Entry[] {
     const entries: Entry[] = [];
-    for (const span of this.#planSpans(state, from, to, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)) {
+    for (const span of this.#planSpans(state, from, to, bytesMax, Number.POSITIVE_INFINITY)) {
       const bytes = new Uint8Array(span.bytes);
       const segment = this.#segment(span.segmentNumber);
       const length = this.#disk.readInto(segment.path, span.offset, bytes);

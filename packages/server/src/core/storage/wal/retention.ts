@@ -207,7 +207,7 @@ export class Retention {
   }
 
   /**
-   * A start may have to load all entries whose rows are not in SSTables. A flush keeps those within the usual limit,
+   * A start applies all entries whose rows are not in SSTables. A flush keeps those within the usual limit,
    * however long the WAL is.
    */
   #flushOldEntries(): void {

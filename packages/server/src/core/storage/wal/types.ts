@@ -97,8 +97,11 @@ export interface Log {
   last(group: GroupId): Index;
   /** Returns the term at `index`, or undefined if the WAL does not have that index. */
   term(group: GroupId, index: Index): Term | undefined;
-  /** Reads the entries [from, to) synchronously. They must be durable. It blocks, so use it rarely. */
-  readNow(group: GroupId, from: Index, to: Index): Entry[];
+  /**
+   * Reads the entries [from, to) synchronously, up to about `bytesMax` but at least one. They must be durable. It blocks,
+   * so use it rarely.
+   */
+  readNow(group: GroupId, from: Index, to: Index, bytesMax?: number): Entry[];
   /**
    * Appends entries to a group's log. Any entries that the group has from the first new index on are replaced. Nothing
    * is written before `startWrite`. `done` is called when the entries are durable, in the order of the calls.
