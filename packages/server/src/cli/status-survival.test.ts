@@ -37,6 +37,10 @@ function statusOn(hosts: string, { replicas: count = 3, labels, down, change }: 
 const voters =
   (...sets: number[][]) =>
   () => ({ voterSets: sets.map((set) => set.map(replicaId)) });
+const lagging =
+  (replicas: number[], refusesAppends = false) =>
+  ({ replica }: GroupStatus) =>
+    replicas.includes(replica) ? { applyLagMs: 5_000, refusesAppends } : {};
 const zones = (names: string) => (at: number) => ({ zone: names.charAt(at) });
 
 test.each<[string, string, Layout, string[]]>([
@@ -52,6 +56,10 @@ test.each<[string, string, Layout, string[]]>([
     { change: ({ replica }) => (replica === 3 ? { damaged: "x" } : {}) },
     ["outage node-1,node-2", "outage a,b"],
   ],
+  ["a follower that lags in applying", "abc", { change: lagging([3]) }, ["yes", "yes"]],
+  ["two such followers", "abc", { change: lagging([2, 3]) }, ["lag node-1", "lag a"]],
+  ["such followers on all other machines", "aabbc", { replicas: 5, change: lagging([3, 4, 5]) }, ["yes", "lag a"]],
+  ["a follower whose WAL has no room", "abc", { change: lagging([3], true) }, ["outage node-1,node-2", "outage a,b"]],
   ["containers on one machine", "abcd", { labels: (at) => ({ machine: "mmno".charAt(at) }) }, ["yes", "placement m"]],
   ["learners, which do not vote", "aabcd", { replicas: 5, change: voters([1, 2, 3]) }, ["yes", "placement a"]],
   ["a joint configuration", "aabc", { replicas: 4, change: voters([1, 3, 4], [1, 2, 3]) }, ["yes", "placement a"]],
@@ -78,6 +86,12 @@ test("a quorum on an assumed machine is a warning, also before the upgrade is fi
     text: expect.stringContaining(text),
     advice: expect.stringContaining("--machine"),
   });
+});
+
+test("the status names the node from which replicas that lag could not take over", () => {
+  expect(formatStatus(statusOn("abc", { change: lagging([2, 3]) }))).toMatch(
+    /Survives the loss of a node: no, the other replicas of .* lag in applying, and could not take over from node-1 at once\./,
+  );
 });
 
 test("a cluster on one host gets a statement and no warning", () => {

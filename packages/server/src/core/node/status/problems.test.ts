@@ -72,6 +72,16 @@ test("a replica that lags leaves the node ready, and one that is catching up doe
   ]);
 });
 
+test("a replica that lags in applying makes the node unready, also while its shard has no leader", () => {
+  const replicas = [follower(1, { applyLagMs: 11_200 }), follower(2, { applyLagMs: 700 })];
+  const lag = "!apply-lag: lags in applying in shards 1, 2: the stored entries need about 12 s";
+  expect(problemsWith({ replicas })).toEqual([lag]);
+  expect(problemsWith({ replicas, leaderlessGroups: [groupId(1)] })).toContain(lag);
+  expect(problemsWith({ replicas: [follower(1, { applyLagMs: 2_000, refusesAppends: true }), follower(2)] })).toEqual([
+    expect.stringMatching(/shard 1: .* 2 s, and the write-ahead log has no room for more$/),
+  ]);
+});
+
 test("a replica that is stopped or has no leader is not also reported as catching up", () => {
   const replicas = [follower(1, { isCatchingUp: true }), follower(2, { isCatchingUp: true, stopped: "bad checksum" })];
   expect(problemsWith({ replicas, leaderlessGroups: [groupId(1)] })).toEqual([

@@ -63,7 +63,7 @@ export class ServingMonitor {
     const kinds = new Set<NotServingReason>(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
     // The leaders answer the searches.
     kinds.delete("index-rebuilding");
-    // A follower forwards its requests, and a leader that lags is as slow through every node.
+    // The node forwards its requests to the leader, and a leader that lags is as slow through every node.
     kinds.delete("apply-lag");
     if (this.isCutOff) kinds.add("cut-off");
     if (this.#hasCaughtUp) {

@@ -29,8 +29,15 @@ const steadyHints = (isUp: (node: NodeId) => boolean): LeadershipDependencies["h
 });
 
 /** One node of a group with three members: the preferred leader, or another node chosen by position. */
-function preferred(leaves?: true, place = 0): World {
-  const replica = { group: G, id: replicaId(place + 1), leader: 0, electing: false, serves: true };
+function preferred(leaves?: true, place = 0, lagsMs: readonly number[] = [0, 0, 0]): World {
+  const replica = {
+    applyLagMs: lagsMs[place],
+    group: G,
+    id: replicaId(place + 1),
+    leader: 0,
+    electing: false,
+    serves: true,
+  };
   const up = new Set<NodeId>();
   const campaigns: GroupId[] = [];
   const eligibility = new LeaderEligibility({ isDisputed: false });
@@ -47,7 +54,10 @@ function preferred(leaves?: true, place = 0): World {
     replicas: new Map([[G, replica as unknown as Replica]]),
     eligibility,
     diskReports: new Map(),
-    hints: steadyHints((node) => node === nodes[place] || up.has(node)),
+    hints: {
+      ...steadyHints((node) => node === nodes[place] || up.has(node)),
+      applyLagMsOf: (node) => lagsMs[nodes.indexOf(node)]!,
+    },
     traffic: new Traffic(),
   });
   return { replica, up, eligibility, campaigns, leadership };
@@ -108,6 +118,27 @@ test("when a leader exits and no other node is eligible, they campaign one after
     }
   };
   expect(new Set([ticksOf(0), ticksOf(1)])).toEqual(new Set([2, 3]));
+});
+
+test.each([
+  [[0, 9_000, 0], 0],
+  [[9_000, 0, 0], 1],
+  [[2_000, 9_000, 0], 0],
+  [[9_000, 2_000, 0], 1],
+])("with the lags %j, replica %i campaigns first", (lagsMs, first) => {
+  const ranks = [0, 1].map((place) => {
+    const { replica, up, leadership } = preferred(undefined, place, lagsMs);
+    for (const node of nodes) up.add(node);
+    return leadership.rankOf(replica as Replica, nodes[2] as NodeId);
+  });
+  expect(ranks[first]).toBeLessThan(ranks[1 - first]!);
+});
+
+test("a preferred replica that lags in applying does not campaign early", () => {
+  const { up, campaigns, leadership } = preferred(undefined, 0, [5_000, 0, 0]);
+  up.add(nodes[1] as NodeId);
+  leadership.campaignWherePreferred();
+  expect(campaigns).toEqual([]);
 });
 
 interface Work {

@@ -299,7 +299,9 @@ export class Replica implements ReplicaView, StateEvents {
 
   #estimateLag(nowMs: number): void {
     const wasLagging = this.#applyLag.ms > 0;
-    if (this.serves) this.#applyLag.tick(this.#state.applier.entries, nowMs);
+    // A leader that is serving sets the pace, however long its commands take.
+    const setsPace = this.leads && this.stateMachine.applied.term === this.term;
+    if (this.serves && !setsPace) this.#applyLag.tick(this.#state.applier.entries, nowMs);
     else this.#applyLag.reset();
     if (wasLagging !== this.#applyLag.ms > 0) this.#node.onLagChanged();
   }
