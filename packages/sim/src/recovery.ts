@@ -210,8 +210,7 @@ export class Recovery {
     host.process?.run(() => {
       call(host, operation, false, (reply) => {
         // A workload may still be lifting its `max-data-size`.
-        const isFull = reply.type === "error" && reply.kind === "OOM";
-        this.#recorder.end(operation, isFull ? "refused" : interpretReply(operation, reply));
+        this.#recorder.end(operation, interpretReply(operation, reply, ["faults", "ceiling"]));
       });
     });
     world.runFor(LIVENESS_MS, () => operation.outcome !== "open");

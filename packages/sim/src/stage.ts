@@ -3,6 +3,7 @@ import type { Cluster } from "./cluster.ts";
 import type { SimHost } from "./node/index.ts";
 import type { Profile } from "./profile.ts";
 import type { Recovery } from "./recovery.ts";
+import type { Referee } from "./referee/index.ts";
 import type { World } from "./world/index.ts";
 
 /** What a general run offers to its workloads. */
@@ -11,6 +12,7 @@ export interface Stage {
   readonly cluster: Cluster;
   readonly profile: Profile;
   readonly recovery: Recovery;
+  readonly referee: Referee;
   /** See `RunOptions`. */
   readonly steps: number;
   /** All hosts, also those that are no members at present. */

@@ -1,10 +1,9 @@
 import { LOG_DROPPED, LOG_READ_CODEC, type LogRead, NO_REPLICA_HERE } from "sherd/core/archive";
 import { type GroupId, type Index, latin1Bytes } from "sherd/core/base";
-import { SNAPSHOT_LOST } from "sherd/core/execution/state-machine";
 import { type ClusterMap, decodeMap, shardInfoOf } from "sherd/core/replication/cluster";
 import { Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import { outcomeOf } from "../excuses/index.ts";
 import type { SimHost } from "../node/index.ts";
-import { UNAVAILABLE } from "../transactions/exchange.ts";
 import { ClientConnection } from "../workload/connection.ts";
 import { encode, seenOf } from "../workload/requester.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -13,12 +12,14 @@ import { type Random, Violation, type World } from "../world/index.ts";
 export type Task<Result = void> = Generator<(resume: () => void) => void, Result, void>;
 
 const PATIENCE_MS = 500;
-const EXPECTED_ERRORS: ReadonlySet<string> = new Set([...UNAVAILABLE, LOG_DROPPED, NO_REPLICA_HERE, SNAPSHOT_LOST]);
+/** These errors tell the archiver to ask another replica, or to take a new base. */
+const ANSWERS: ReadonlySet<string> = new Set([LOG_DROPPED, NO_REPLICA_HERE]);
 const NO_REPLY = new Failure("TRYAGAIN", "no reply");
 
 /** A new cluster has no archive while it waits for a node that it has never seen, which may run an older release. */
-const isExpected = ({ kind, message }: Failure, isBootstrapping: boolean): boolean =>
-  EXPECTED_ERRORS.has(kind) || (isBootstrapping && message.includes("SHERD_LEVEL_NOT_YET"));
+const isExpected = ({ kind, error }: Failure, isBootstrapping: boolean): boolean =>
+  ANSWERS.has(kind) ||
+  outcomeOf(error, ["faults", "snapshot", ...(isBootstrapping ? ["level" as const] : [])]) !== undefined;
 
 type Args = readonly (string | number)[];
 

@@ -65,6 +65,7 @@ import { searchBugs } from "./search-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
 import { slotOrderBugs } from "./slot-order-bugs.ts";
 import { slowApplyingBugs } from "./slow-applying-bugs.ts";
+import { spuriousErrorBugs } from "./spurious-error-bugs.ts";
 import { standbyBugs } from "./standby-bugs.ts";
 import {
   batchIsTorn,
@@ -462,6 +463,7 @@ export const bugs: readonly Bug[] = [
   ...overlapBugs,
   ...readBatchBugs,
   ...fullDiskBugs,
+  ...spuriousErrorBugs,
   ...readBugs,
   ...pipelineBugs,
   ...slotOrderBugs,

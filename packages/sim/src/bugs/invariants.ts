@@ -73,6 +73,7 @@ export const INVARIANTS = [
   "acknowledged writes survive",
   "acknowledgements and votes are durable before they are sent",
   "an acknowledged membership change is not lost",
+  "an error has a cause",
   "an exception fails no other request",
   "an expired key never reappears",
   "an index leaves nothing behind",

@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { type CauseKind, FaultRecord } from "../evidence/index.ts";
+import { judge } from "../excuses/index.ts";
 import { checkAbandonedWrites, type KeyWrite } from "./abandoned-writes.ts";
 
 const done = (name: string, sent: number): KeyWrite => ({
@@ -12,8 +14,17 @@ const LEFT: KeyWrite = { ...done("a", 1), isAcknowledged: false, abandoned: { cl
 const POP: KeyWrite = { ...LEFT, isPop: true };
 const BLOCKED: KeyWrite = { ...POP, name: "z", needsNotice: true };
 
-const check = (writes: KeyWrite[], names: string[]) => (): void =>
-  checkAbandonedWrites({ key: "k", writes, names, mayBeFlushed: false, isOrdered: true });
+/** Moments serve as the times of the record. */
+const check = (writes: KeyWrite[], names: string[], cause?: readonly [CauseKind, number]) => (): void => {
+  const record = new FaultRecord();
+  if (cause !== undefined) record.add(cause[0], {}, cause[1], cause[1]);
+  checkAbandonedWrites({
+    key: "k",
+    writes,
+    names,
+    judge: (anomaly, fromMs, untilMs) => judge({ anomaly, fromMs, untilMs, key: "k" }, record),
+  });
+};
 
 test.each([
   ["comes first", [LEFT, done("b", 11)], ["a", "b"]],
@@ -37,4 +48,17 @@ test.each([
 test("doubled and lost writes are reported", () => {
   expect(check([LEFT], ["a", "a"])).toThrow("takes effect once");
   expect(check([done("b", 1)], [])).toThrow("takes effect once");
+});
+
+test("a flush excuses only the loss of the writes that were sent before its end", () => {
+  const writes = [done("a", 1), done("b", 11)];
+  expect(check(writes, ["b"], ["FLUSHALL in flight", 5])).not.toThrow();
+  expect(check(writes, [], ["FLUSHALL in flight", 5])).toThrow(/has lost b,[^]*needs "FLUSHALL in flight"/);
+});
+
+test("a write without a session excuses only the order of the writes around it", () => {
+  const writes = [LEFT, { ...done("b", 11), answered: 12 }];
+  expect(check(writes, ["b", "a"], ["write without a session", 2])).not.toThrow();
+  for (const moment of [0, 13])
+    expect(check(writes, ["b", "a"], ["write without a session", moment])).toThrow('needs "write without a session"');
 });

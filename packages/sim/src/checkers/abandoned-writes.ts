@@ -1,3 +1,4 @@
+import type { Verdict } from "../excuses/index.ts";
 import { Violation } from "../world/index.ts";
 
 const ORDER = "an abandoned write never takes effect after a later one";
@@ -15,6 +16,8 @@ export interface KeyWrite {
   readonly needsNotice: boolean;
   readonly sent: number;
   isAcknowledged: boolean;
+  /** When the write was acknowledged. */
+  answered?: number;
   /** The element that an acknowledged pop has returned. */
   popped?: string;
   /** When the client closed its connection without a reply, and when the proxy was told. */
@@ -26,10 +29,8 @@ export interface KeyHistory {
   readonly writes: readonly KeyWrite[];
   /** The names in the key's final value, in their order. */
   readonly names: readonly string[];
-  /** Another client may have flushed the key. */
-  readonly mayBeFlushed: boolean;
-  /** If false, the order of abandoned writes is not checked. */
-  readonly isOrdered: boolean;
+  /** Decides whether something that happened to the key between two moments explains the anomaly. */
+  readonly judge: (anomaly: "lost write" | "lost order", since: number, until: number) => Verdict;
 }
 
 function mustPrecede({ abandoned, needsNotice }: KeyWrite, later: KeyWrite): boolean {
@@ -38,25 +39,37 @@ function mustPrecede({ abandoned, needsNotice }: KeyWrite, later: KeyWrite): boo
 }
 
 /** Checks that no write took effect twice, was lost, or took effect after one that was sent after its client had left. */
-export function checkAbandonedWrites({ key, writes, names, mayBeFlushed, isOrdered }: KeyHistory): void {
+export function checkAbandonedWrites({ key, writes, names, judge }: KeyHistory): void {
+  const missing = new Set<string>();
+  const isExcused = (...incident: Parameters<typeof judge>): boolean => {
+    const verdict = judge(...incident);
+    if (!verdict.isAllowed) missing.add(verdict.detail);
+    return verdict.isAllowed;
+  };
+  const isOrdered = (write: KeyWrite, later: KeyWrite): boolean =>
+    mustPrecede(write, later) && !isExcused("lost order", write.sent, later.answered ?? Number.POSITIVE_INFINITY);
+  const broken = (invariant: string, detail: string): Violation =>
+    new Violation(invariant, [detail, ...missing].join("\n"));
+
   const seen = [...names, ...writes.flatMap(({ popped }) => popped ?? [])];
   const extra = seen.find((name, at) => seen.indexOf(name) !== at || !writes.some((write) => write.name === name));
-  if (extra !== undefined) throw new Violation(ONCE, `${key} got ${extra} more often than it was sent: ${seen.join()}`);
-  const lost = writes.filter(
-    ({ isPop, isAcknowledged, name }) => !mayBeFlushed && !isPop && isAcknowledged && !seen.includes(name),
-  );
+  if (extra !== undefined) throw broken(ONCE, `${key} got ${extra} more often than it was sent: ${seen.join()}`);
+  const lost = writes
+    .filter(({ isPop, isAcknowledged, name }) => !isPop && isAcknowledged && !seen.includes(name))
+    .filter(({ sent }) => !isExcused("lost write", sent, Number.POSITIVE_INFINITY));
   const pops = writes.filter(({ isPop, isAcknowledged }) => isPop && !isAcknowledged);
   const loss = `${key} has lost ${lost.map(({ name }) => name).join()}, and its pops without a result are [${pops.map(({ name }) => name).join()}]`;
-  if (lost.length > pops.length) throw new Violation(ONCE, loss);
-  if (!isOrdered) return;
+  if (lost.length > pops.length) throw broken(ONCE, loss);
+  missing.clear();
 
   // A pop that may have taken an element may also have taken any earlier one, so counting them is enough.
   for (const [at, push] of lost.toSorted((left, right) => right.sent - left.sent).entries())
-    if (pops.filter((pop) => !mustPrecede(pop, push)).length <= at) throw new Violation(ORDER, loss);
+    if (pops.filter((pop) => !isOrdered(pop, push)).length <= at) throw broken(ORDER, loss);
+  missing.clear();
   const applied = names.flatMap((name) => writes.filter((write) => write.name === name));
   for (const [at, write] of applied.entries()) {
-    const later = applied.slice(0, at).find((other) => mustPrecede(write, other));
+    const later = applied.slice(0, at).find((other) => isOrdered(write, other));
     if (later !== undefined)
-      throw new Violation(ORDER, `${key} has the abandoned ${write.name} after ${later.name}: ${names.join()}`);
+      throw broken(ORDER, `${key} has the abandoned ${write.name} after ${later.name}: ${names.join()}`);
   }
 }

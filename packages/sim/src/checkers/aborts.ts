@@ -1,21 +1,17 @@
+import type { Verdict } from "../excuses/index.ts";
 import { Violation } from "../world/index.ts";
-import { describe, isRead, type Operation } from "./history.ts";
+import { describe, isRead, type Operation, type Watched } from "./history.ts";
+
+export const ABORTS = "EXEC aborts only if a watched key may have changed";
 
 /**
  * Checks that EXEC aborts only if a write to a watched key may have taken effect between WATCH and EXEC. Without this
- * check, a store that aborted every transaction would pass. A watch that has ended also aborts it, as when its key
- * moves to another shard. A new leader cannot tell whether an absent key has existed in between, so a change of
- * leader is an excuse too.
+ * check, a store that aborted every transaction would pass. `judge` decides whether one watch has had another reason to
+ * abort it by the moment `until`.
  */
-export function checkAborts(
-  history: readonly Operation[],
-  hasEnded?: (key: string, since: number, until: number) => boolean,
-  mayLeaderChange?: (since: number, until: number) => boolean,
-): void {
+export function checkAborts(history: readonly Operation[], judge?: (watched: Watched, until: number) => Verdict): void {
   for (const exec of history) {
     if (exec.kind !== "exec" || exec.outcome !== "done" || exec.result === 1) continue;
-    if (exec.watched.some(({ key, since }) => hasEnded?.(key, since, exec.ended))) continue;
-    if (exec.watched.some(({ value, since }) => value === null && mayLeaderChange?.(since, exec.ended))) continue;
     const changed = history.some(
       (other) =>
         other !== exec &&
@@ -26,9 +22,11 @@ export function checkAborts(
             (other.kind === "flush" || other.keys.includes(key)) && other.ended > since && other.began < exec.ended,
         ),
     );
-    if (!changed) {
-      const where = { history: exec.key, moment: exec.ended };
-      throw new Violation("EXEC aborts only if a watched key may have changed", describe(exec), { where });
-    }
+    if (changed) continue;
+    const verdicts = exec.watched.flatMap((watched) => judge?.(watched, exec.ended) ?? []);
+    const missing = verdicts.flatMap((verdict) => (verdict.isAllowed ? [] : verdict.detail));
+    if (missing.length < verdicts.length) continue;
+    const where = { history: exec.key, moment: exec.ended };
+    throw new Violation(ABORTS, [describe(exec), ...missing].join("\n"), { where });
   }
 }

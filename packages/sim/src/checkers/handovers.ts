@@ -69,10 +69,6 @@ export class Handovers {
     return this.#firstOwners;
   }
 
-  hasMoved(slot: Slot, since: number, until: number): boolean {
-    return this.all.some(({ range, moment }) => contains(range, hashSlotOf(slot)) && since < moment && moment < until);
-  }
-
   /** Takes the changes of a cross-shard batch, by shard, when its commit record is committed. */
   decided(batch: ReadonlyMap<GroupId, ShardChanges>): void {
     const [releases, acquisitions] = [

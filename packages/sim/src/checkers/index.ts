@@ -8,10 +8,10 @@
  * - Every checker is tested with histories that it must reject. The searching ones are also compared with Porcupine.
  */
 
-export { checkAbandonedWrites, type KeyWrite } from "./abandoned-writes.ts";
-export { checkAborts } from "./aborts.ts";
+export { checkAbandonedWrites, type KeyHistory, type KeyWrite } from "./abandoned-writes.ts";
+export { ABORTS, checkAborts } from "./aborts.ts";
 export { Agreement, compareStates, type ReplicaState } from "./agreement.ts";
-export { Handovers } from "./handovers.ts";
+export { type Handover, Handovers } from "./handovers.ts";
 export { Histories, type PlannedOperation } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
 export { checkKey } from "./linearizability.ts";

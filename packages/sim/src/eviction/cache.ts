@@ -38,7 +38,7 @@ export class Cache {
     this.#options = {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
-      overLimits: /max-data-size/,
+      exposures: ["faults", "ceiling"],
     };
     this.keys = Array.from({ length: KEYS }, () => this.#newKey());
   }

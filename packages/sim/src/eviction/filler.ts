@@ -19,7 +19,7 @@ export class Filler {
     this.#options = {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
-      overLimits: /max-data-size/,
+      exposures: ["faults", "ceiling"],
     };
   }
 

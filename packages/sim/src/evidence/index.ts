@@ -7,7 +7,7 @@
  * - Sampling and queries change nothing in a run: they schedule no event and draw no random number.
  */
 export { type CauseKind, failsItsPlace } from "./kinds.ts";
-export { Observer } from "./observer.ts";
+export { Observer, type Source } from "./observer.ts";
 export type { Place } from "./place.ts";
 export { type Cause, describeCause, FaultRecord, type Period } from "./record.ts";
 export { hostSource, networkSource, votersSource } from "./sources.ts";

@@ -52,7 +52,6 @@ const FAILS_ITS_PLACE = {
   "small command limits": false,
   "small script limit": false,
   "small pipeline limit": false,
-  "small search limits": false,
 } as const;
 
 export type CauseKind = keyof typeof FAILS_ITS_PLACE;

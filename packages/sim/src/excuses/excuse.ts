@@ -57,6 +57,10 @@ function describeFailures(untilMs: number, record: FaultRecord): string {
 /** Whether the error is in the table. Any other one is a result of its command, or is never allowed. */
 export const needsExcuse = (error: string): boolean => rowsFor(error).length > 0;
 
+/** Whether the error reports an unknown outcome, asks for a retry, or belongs to a proxy's own sessions. */
+export const isHiddenByProxy = (error: string): boolean =>
+  rowsFor(error).some(([, { clientOf }]) => clientOf === "node");
+
 /**
  * Returns what an error means for a request with these exposures, or undefined if such a request must never get it. This
  * looks at no evidence, so the client's connection must pass the error to `judge`.

@@ -17,6 +17,8 @@ export interface Circumstances extends Period {
   /** The command's name in lower case. */
   readonly command?: string | undefined;
   readonly isSubscribed?: boolean;
+  /** The client's node has the setting `closeWhenCutOff`. */
+  readonly closesWhenCutOff?: boolean;
   /** The client has waited for its proxy's pause limit, or the proxy has had no serving node for that long. */
   readonly hasPauseEnded?: boolean;
   /** The key did not exist when it was watched. */

@@ -9,6 +9,6 @@
  *
  * This folder records nothing. `referee/` does that for a simulation, and passes its incidents to `judge`.
  */
-export { judge, needsExcuse, outcomeOf, type Verdict } from "./excuse.ts";
+export { isHiddenByProxy, judge, needsExcuse, outcomeOf, type Verdict } from "./excuse.ts";
 export type { Circumstances, Incident } from "./incident.ts";
 export type { Exposure } from "./table.ts";

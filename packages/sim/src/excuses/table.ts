@@ -3,7 +3,16 @@ import type { Anomaly, Circumstances } from "./incident.ts";
 import type { Need } from "./needs.ts";
 
 /** Why a request can be refused: because of faults, or because of what it is or does. */
-export type Exposure = "faults" | "level" | "size" | "ceiling" | "session" | "script" | "search" | "snapshot";
+export type Exposure =
+  | "faults"
+  | "level"
+  | "size"
+  | "ceiling"
+  | "session"
+  | "script length"
+  | "script hash"
+  | "search"
+  | "snapshot";
 
 /** `refused`: the request had no effect and never will. `unknown`: it may take effect at any later time, or never. */
 export type Outcome = "refused" | "unknown";
@@ -49,7 +58,7 @@ const MISSED_MESSAGES = [need("failure", "group", RECOVERY_MS), need(["message l
 
 const LEVEL_WAIT = "the newest level is not in force yet";
 /** The commands of the workloads that have an effect, but cannot be numbered. */
-const UNREPEATABLE: ReadonlySet<string | undefined> = new Set(["config", "ft.dropindex dd"]);
+const UNREPEATABLE: ReadonlySet<string | undefined> = new Set(["config", "ft.dropindex dd", "sherd.expiry"]);
 
 const refusal = (matches: RegExp, exposure: Exposure, ...needs: Row["needs"]): Row => ({
   matches,
@@ -110,22 +119,30 @@ const OF_NODES: Table = {
   ),
   "script too long": refusal(
     /^ERR .*instructions, and nothing was done/,
-    "script",
+    "script length",
     need(["small script limit"], "anywhere"),
   ),
   "script missing": refusal(
     /^NOSCRIPT /,
-    "script",
+    "script hash",
     need(["script not loaded"], "key"),
     need(["SCRIPT FLUSH in flight"], "anywhere", EVER),
     need(["no coordinator"], "group"),
   ),
   "session lost or full": hidden(refusal(/^SESSION(UNKNOWN|FULL|LIMIT) /, "session", SMALL_SESSIONS)),
+  "reply not kept": hidden({
+    ...refusal(/^SESSIONACKED .*too large to be kept/, "session", need(["small reply limits"], "anywhere")),
+    outcome: "unknown",
+  }),
   "snapshot lost": refusal(
     /^SNAPSHOTLOST /,
     "snapshot",
     need(["down", "disk full", "receiving a snapshot", "replica stopped", "replica vote-only"], "group", EVER),
   ),
+  "node cut off": hidden({
+    ...anomaly("disconnect", "unknown", ...OUTAGE),
+    when: ({ closesWhenCutOff }) => closesWhenCutOff === true,
+  }),
   "subscriber may have missed messages": {
     ...anomaly("disconnect", "unknown", ...MISSED_MESSAGES),
     when: ({ isSubscribed }) => isSubscribed === true,
@@ -137,7 +154,7 @@ const OF_SEARCHES: Table = {
   "reply too large": refusal(/^ERR the reply exceeds/, "search", need(["small reply limits"], "anywhere")),
   "index failed": refusal(/^ERR the index has failed on the leader/, "search", need(["disk damaged"], "leader")),
   "cursor lost": {
-    ...refusal(/^Cursor not found/, "search", need(["node changed"], "proxy", RECOVERY_MS)),
+    ...refusal(/^Cursor not found/, "search", need(["node changed", "down"], "proxy", RECOVERY_MS)),
     clientOf: "proxy",
   },
 };
@@ -158,9 +175,10 @@ const OF_PROXIES: Table = {
     ...refusal(/^CLUSTERDOWN The reply was lost with those of the writes/, "faults", ...PROXY_OUTAGE),
     clientOf: "proxy",
   },
-  // A node refuses the repetition of a write for these three reasons without asking its session.
+  // A node refuses the repetition of a write for these reasons without asking its session.
   "write in doubt met a full disk": inDoubt("the node replies MISCONF ", FULL_DISK),
   "write in doubt met the ceiling": inDoubt("the node replies OOM ", CEILING),
+  "write in doubt met an old level": inDoubt("the node replies ERR SHERD_LEVEL_NOT_YET:", OLD_LEVEL),
   "write in doubt met moved keys": inDoubt("the node replies CROSSSLOT ", HANDOVER),
   "small session limits reached": inDoubt("the node replies SESSION(UNKNOWN|ACKED) ", SMALL_SESSIONS),
   "no session left": inDoubt(`${UNSESSIONED} SESSIONLIMIT `, SMALL_SESSIONS),
@@ -176,6 +194,11 @@ const OF_HISTORIES: Table = {
   // A new leader cannot tell whether an absent key has existed in between.
   "new leader during a watch": {
     ...anomaly("aborted EXEC", "refused", need(["elected"], "group")),
+    when: ({ wasAbsent }) => wasAbsent === true,
+  },
+  // EXEC reads an absent key again, and takes an error for a change.
+  "outage during a watch": {
+    ...anomaly("aborted EXEC", "refused", ...OUTAGE),
     when: ({ wasAbsent }) => wasAbsent === true,
   },
   "write flushed": anomaly("lost write", "unknown", need(["FLUSHALL in flight"], "anywhere")),

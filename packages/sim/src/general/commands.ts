@@ -18,14 +18,12 @@ import {
   ATOMIC_KEYS,
   fuzzedKeysOf,
   HashOrderClient,
-  KeyspaceScanner,
   ModelledClients,
   MovingKeyClients,
   makeClients,
   ORDERED_KEYS,
   type Recorder,
   STREAM_KEY,
-  slotOf,
   TransactionClients,
   type WorkloadName,
   type WorkloadNames,
@@ -126,13 +124,10 @@ export class CommandWorkload implements Workload {
     const isDrawn = this.#world.random.stream("has moving keys").chance(MOVING_KEYS_PROBABILITY);
     if (!hasMoves(this.#stage.profile, this.#options) || (!isDrawn && this.#options.workloads === undefined))
       return undefined;
-    const { recorder, handovers } = this.#stage.cluster;
+    const { hosts, referee, cluster } = this.#stage;
+    const { recorder, handovers } = cluster;
     const isLimited = this.#stage.profile.sizes.command !== undefined;
-    return new MovingKeyClients(this.#world, { hosts: this.#stage.hosts, recorder, handovers, isLimited });
-  }
-
-  get sendsFlushAll(): boolean {
-    return this.#clients.some((client) => client instanceof KeyspaceScanner && client.flushes);
+    return new MovingKeyClients(this.#world, { hosts, recorder, handovers, referee, isLimited });
   }
 
   get favouriteSlot(): Slot | undefined {
@@ -224,7 +219,7 @@ export class CommandWorkload implements Workload {
   }
 
   check(): void {
-    const { keys, surveys } = this.#recorder;
+    const [{ keys, surveys }, { referee }] = [this.#recorder, this.#stage];
     // Each key without a history widens the range that DBSIZE may return.
     const hasOrderedKeys = this.#clients.some((client) => client instanceof HashOrderClient);
     const otherKeys = [
@@ -242,14 +237,7 @@ export class CommandWorkload implements Workload {
     this.#transactions?.check();
     for (const key of this.#recorder.keys) {
       if (this.#stage.profile.isFaultFree) this.#checkLiveness(this.#recorder.of(key));
-      checkAborts(
-        this.#recorder.of(key),
-        (watched, ...span) =>
-          this.#stage.cluster.handovers.hasMoved(slotOf(watched), ...span) ||
-          this.#recorder.hasLostWatch(watched, ...span),
-        (since, until) =>
-          !this.#stage.profile.isFaultFree || this.#stage.cluster.elections.some((at) => at >= since && at < until),
-      );
+      checkAborts(this.#recorder.of(key), (...abort) => referee.verdictOn(referee.abortOf(...abort)));
       checkStaleReads(key, this.#recorder.of(key), this.#recorder.staleReadsOf(key));
       const verdict = checkKey(this.#recorder.of(key));
       if (verdict.linearizable === undefined) this.undecided += 1;

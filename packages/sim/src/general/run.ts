@@ -6,11 +6,12 @@ import { EvictionWorkload } from "../eviction/index.ts";
 import { type FaultStep, Faults } from "../faults/index.ts";
 import { LeaseOperator } from "../lease-operator.ts";
 import { Members } from "../members.ts";
-import { drawProfile } from "../profile.ts";
+import { drawProfile, type Profile } from "../profile.ts";
 import type { ProfileKind } from "../profiles.ts";
 import { Proxies } from "../proxy/index.ts";
 import { PubSubWorkload } from "../pubsub/index.ts";
 import { Recovery } from "../recovery.ts";
+import { Referee } from "../referee/index.ts";
 import { Resharding } from "../resharding.ts";
 import type { RunOptions } from "../run-options.ts";
 import { SearchWorkload } from "../search/index.ts";
@@ -35,6 +36,12 @@ const LANES_PROBABILITY = 0.85;
 /** A run that lists searches has no other workload. */
 const changesFor = ({ workloads }: RunOptions): Partial<ProfileKind> =>
   workloads?.includes("search") === true ? { search: { alone: 1, beside: 0 } } : {};
+
+function refereeOf(cluster: Cluster, { sizes }: Profile): Referee {
+  const referee = new Referee(cluster, sizes);
+  for (const host of [...cluster.hosts, ...cluster.spares]) host.referee = referee;
+  return referee;
+}
 
 /** See `RunResult`. */
 interface Findings {
@@ -84,7 +91,8 @@ export class GeneralRun {
     const intactHosts = () => (this.#members?.present ?? hosts).filter(({ mayHaveLostData }) => !mayHaveLostData);
     const recovery = new Recovery(world, cluster, intactHosts);
     const addShard = (): void => this.#resharding?.addShard();
-    const stage = { world, cluster, profile, recovery, steps, hosts, intactHosts, addShard };
+    const referee = refereeOf(cluster, profile);
+    const stage = { world, cluster, profile, recovery, referee, steps, hosts, intactHosts, addShard };
     const level = newDirectoryLevels.directoryLevel;
     this.#stage = stage;
 
@@ -130,9 +138,9 @@ export class GeneralRun {
 
   /** Eviction would remove their keys. */
   #impatientClients({ workloads }: RunOptions): Workload | undefined {
-    const { eviction, search } = this.#stage.profile;
+    const { eviction } = this.#stage.profile;
     if (eviction || workloads?.includes("impatient-clients") === false) return undefined;
-    return this.#proxies?.impatientClients(search === "alone" || this.#commands?.sendsFlushAll === true);
+    return this.#proxies?.impatientClients();
   }
 
   /** Throws a `Violation` if an invariant is broken. */

@@ -18,6 +18,7 @@ import type { LogOptions } from "sherd/core/storage/wal";
 import { SimDisk } from "../disk/index.ts";
 import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
+import type { Referee } from "../referee/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { BOOTSTRAPPED, Boot, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
@@ -153,6 +154,8 @@ export class SimHost {
   refusal: SherdError | undefined;
   /** The proxy that applications use instead of this host's RESP port. */
   proxy: HostProxy | undefined;
+  /** Judges the errors of this host's clients. A driver has none, because it checks the replies that it has staged. */
+  referee: Referee | undefined;
   /** Called after each exit of a process. */
   onEnded: (() => void) | undefined;
   /** Each is called with the node of every new process, before that accepts clients. */

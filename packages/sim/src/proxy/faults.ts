@@ -1,7 +1,9 @@
 import { latin1, type NodeId } from "sherd/core/base";
 import type { Connection } from "sherd/core/env";
+import type { Place } from "../evidence/index.ts";
 import { SimConnection, type SimNetwork } from "../network/index.ts";
 import type { SimHost } from "../node/index.ts";
+import type { Referee } from "../referee/index.ts";
 import type { Random, World } from "../world/index.ts";
 import type { SimProxy } from "./sim-proxy.ts";
 
@@ -26,6 +28,7 @@ interface Target {
   readonly proxy: SimProxy;
   /** The proxy's end of the connection on which it is writing. */
   readonly connection: SimConnection;
+  readonly place: Place;
   readonly forMs: number;
 }
 
@@ -34,6 +37,10 @@ export class ProxyFaults {
   /** The time at which the last delayed request arrives. */
   deliveredMs = 0;
   readonly #world: World;
+  /** The network's own source of evidence does not see the faults of single connections. */
+  readonly #referee: Referee;
+  /** The connections that lose all packets, until their proxy closes them. */
+  readonly #dead: Map<SimConnection, Place> = new Map();
   readonly #network: SimNetwork;
   readonly #hosts: readonly SimHost[];
   readonly #random: Random;
@@ -43,8 +50,16 @@ export class ProxyFaults {
   #awaitsNumbered = false;
   #nextHangMs = 0;
 
-  constructor(world: World, network: SimNetwork, hosts: readonly SimHost[]) {
+  constructor(referee: Referee, network: SimNetwork, hosts: readonly SimHost[]) {
+    const { world } = referee;
     const random = world.random.stream("proxy faults");
+    this.#referee = referee;
+    referee.observer.watch((report) => {
+      for (const [connection, place] of this.#dead) {
+        report("connection broken", place);
+        if (connection.closed) this.#dead.delete(connection);
+      }
+    });
     this.#world = world;
     this.#network = network;
     this.#hosts = hosts;
@@ -59,13 +74,14 @@ export class ProxyFaults {
   #allKinds(): Record<string, (target: Target) => void> {
     const network = this.#network;
     return {
-      reset: ({ connection }) => this.#reset(connection),
-      "zombie request": ({ connection, forMs }) => {
-        this.#delay(connection, forMs);
-        this.#reset(connection);
+      reset: (target) => this.#reset(target),
+      "zombie request": (target) => {
+        this.#delay(target);
+        this.#reset(target);
       },
-      "request delayed": ({ connection, forMs }) => this.#delay(connection, forMs),
-      "connection dead": ({ connection }) => {
+      "request delayed": (target) => this.#delay(target),
+      "connection dead": ({ connection, place }) => {
+        this.#dead.set(connection, place);
         // The request that is being written may still arrive.
         if (this.#random.chance(0.5)) connection.other?.dropPackets();
         this.#world.after(0, () => connection.dropPackets());
@@ -93,7 +109,8 @@ export class ProxyFaults {
   }
 
   /** The requests arrive even if the proxy closes the connection meanwhile. */
-  #delay({ other }: SimConnection, forMs: number): void {
+  #delay({ connection: { other }, place, forMs }: Target): void {
+    this.#referee.note("link slow", place, forMs);
     other?.pause();
     this.#world.after(forMs, () => other?.resume());
     this.deliveredMs = Math.max(this.deliveredMs, this.#world.nowMs + forMs);
@@ -108,7 +125,8 @@ export class ProxyFaults {
     this.#world.after(forMs, () => process.resume());
   }
 
-  #reset(connection: SimConnection): void {
+  #reset({ connection, place }: Target): void {
+    this.#referee.note("connection broken", place, RESET_AFTER_MS[1]);
     this.#world.after(this.#random.between(...RESET_AFTER_MS), () => connection.break());
   }
 
@@ -128,7 +146,8 @@ export class ProxyFaults {
     const forMs = random.between(shortestMs, longestMs);
     world.trace.event(`fault of ${proxy.process.name} at ${connection.remote}: ${kind}, ${Math.round(forMs)} ms`);
     world.coverage.count(`proxy fault: ${kind}`);
-    inject({ proxy, connection, forMs });
+    const { name } = this.#hosts.find(({ info }) => info.id === connection.link.to) as SimHost;
+    inject({ proxy, connection, place: { host: proxy.name, to: name }, forMs });
   }
 
   /** Starts no further fault. Those in progress end within seconds, but a dead connection stays dead. */

@@ -1,3 +1,4 @@
+import { Referee } from "../referee/index.ts";
 /** Stages the cases in which a lane could give a client another's rights or state, or less order than its home would. */
 
 import { encodeCommand, RespError, type RespValue } from "@sherd/client/protocol";
@@ -64,8 +65,9 @@ class Run extends Harness {
     const plan = { ...makePlan(3, SHARDS), settings: PRESET_SETTINGS.redis };
     super(world, { shards: SHARDS, plan, sabotage, serverInfoOf: () => ({ respPortMode: "single" }) }, PATIENCE);
     const settings = { pauseMsMax: PROXY_LIMITS.pauseMsMax, routing: true, orderedPipelines: "no" } as const;
-    const sessions = new SessionUses(world, this.cluster.handovers);
-    this.#proxy = new SimProxy(world, "proxy", nodeId("f".repeat(40)), false, sessions, settings);
+    const referee = new Referee(this.cluster);
+    const sessions = new SessionUses(referee, this.cluster.handovers);
+    this.#proxy = new SimProxy(referee, "proxy", nodeId("f".repeat(40)), sessions, settings);
     this.#network = new RespNetwork(world, this.hosts, [this.#proxy.id]);
   }
 

@@ -1,8 +1,7 @@
 import { nodeId } from "sherd/core/base";
 import type { ConnectionHandler, Network } from "sherd/core/env";
-import { LARGE_REPLY_LIMITS } from "sherd/core/execution/admission";
-import { CLIENT_SESSION_LIMITS } from "sherd/core/execution/state-machine";
-import type { Sabotage, SimHost, Sizes } from "../node/index.ts";
+import { networkSource } from "../evidence/index.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
 import { Requester } from "../workload/index.ts";
 import { Violation } from "../world/index.ts";
@@ -21,9 +20,6 @@ const POLL_MS = 50;
 /** These keys never exist, and are spread over the slots. */
 const ABSENT_KEYS = Array.from({ length: 8 }, (_, at) => `absent:${at}`);
 
-const hasSmallSessions = ({ clientSessions = CLIENT_SESSION_LIMITS, replies = LARGE_REPLY_LIMITS }: Sizes): boolean =>
-  clientSessions !== CLIENT_SESSION_LIMITS || replies !== LARGE_REPLY_LIMITS;
-
 /** The proxies of a run. A client that picks a host with a proxy connects to that proxy, which chooses the node. */
 export class Proxies {
   readonly #stage: Stage;
@@ -33,7 +29,7 @@ export class Proxies {
   readonly #sabotage: Sabotage | undefined;
 
   constructor(stage: Stage, sabotage: Sabotage | undefined) {
-    const { world, hosts, profile } = stage;
+    const { world, hosts, referee } = stage;
     const random = world.random.stream("proxies");
     this.#stage = stage;
     this.#sabotage = sabotage;
@@ -41,24 +37,24 @@ export class Proxies {
       { length: 1 + random.below(Math.min(2, stage.cluster.hosts.length)) },
       (_, at) =>
         new SimProxy(
-          world,
+          referee,
           `proxy-${at + 1}`,
           nodeId(`${at}`.padStart(40, "f")),
-          hasSmallSessions(profile.sizes),
-          new SessionUses(world, stage.cluster.handovers),
+          new SessionUses(referee, stage.cluster.handovers),
         ),
     );
     const ids = this.#proxies.map(({ id }) => id);
     this.#network = new RespNetwork(world, hosts, ids);
-    this.#faults = new ProxyFaults(world, this.#network.network, hosts);
+    this.#faults = new ProxyFaults(referee, this.#network.network, hosts);
+    const ends = [...hosts.map(({ info, name }) => ({ id: info.id, name })), ...this.#proxies];
+    referee.observer.watch(networkSource(this.#network.network, new Map(ends.map(({ id, name }) => [id, name]))));
     const share = random.pick(HOST_SHARES);
     for (const [at, host] of hosts.entries())
       if (at < ids.length || random.chance(share)) host.proxy = this.#proxies[at % ids.length];
   }
 
-  /** `mayBeFlushed` says that another workload sends FLUSHALL. */
-  impatientClients(mayBeFlushed: boolean): Workload {
-    return new ImpatientWorkload(this.#stage, this.#proxies, mayBeFlushed);
+  impatientClients(): Workload {
+    return new ImpatientWorkload(this.#stage, this.#proxies);
   }
 
   start(): void {
@@ -70,7 +66,7 @@ export class Proxies {
 
   #observed(proxy: SimProxy, network: Pick<Network, "dial">): Pick<Network, "dial"> {
     const dial: Network["dial"] = (host, port, handler) => {
-      const watches = new LostWatches((key) => this.#stage.cluster.recorder.addLostWatch(key));
+      const watches = new LostWatches((key) => this.#stage.referee.note("watch lost", { key }));
       const followSessions = proxy.sessions.follow();
       const observer: ConnectionHandler = {
         onOpen: () => handler.onOpen(),

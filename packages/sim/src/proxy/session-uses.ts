@@ -1,8 +1,9 @@
 import { RespReplyParser } from "@sherd/client/protocol";
 import { latin1, type Slot, slot as toSlot } from "sherd/core/base";
-import { findCommand, findSubcommand, slotOfKey } from "sherd/core/execution/commands";
-import { Command } from "sherd/core/proxy/wire";
+import { slotOfKey } from "sherd/core/execution/commands";
+import type { Command } from "sherd/core/proxy/wire";
 import type { Handovers } from "../checkers/index.ts";
+import { commandOf, type Referee, textOf } from "../referee/index.ts";
 import type { World } from "../world/index.ts";
 
 /** The bases of sessions are random, and no run uses this many numbers of one session. */
@@ -25,25 +26,18 @@ interface Session {
   };
 }
 
-const textOf = (word: Uint8Array | undefined): string => (word === undefined ? "" : latin1(word));
-
-function commandOf([name = new Uint8Array(), ...args]: readonly Uint8Array[]): Command {
-  const named = findCommand(name, 0, name.length);
-  const spec = named?.subcommands === undefined || args[0] === undefined ? named : findSubcommand(named, args[0]);
-  return new Command("write", spec, args, name);
-}
-
 /** Derives from one proxy's requests to the nodes which session it has used for which write. */
 export class SessionUses {
   /** A node has refused to open a session. */
   hasBeenRefused = false;
   readonly #world: World;
+  readonly #referee: Referee;
   readonly #handovers: Handovers;
   readonly #sessions: Session[] = [];
-  readonly #unnumberedArguments: Set<string> = new Set();
 
-  constructor(world: World, handovers: Handovers) {
-    this.#world = world;
+  constructor(referee: Referee, handovers: Handovers) {
+    this.#world = referee.world;
+    this.#referee = referee;
     this.#handovers = handovers;
   }
 
@@ -88,12 +82,7 @@ export class SessionUses {
   #onUnnumbered(commands: readonly Command[]): void {
     if (!this.hasBeenRefused) return;
     for (const { args } of commands.filter(({ mayWrite }) => mayWrite))
-      for (const argument of args) this.#unnumberedArguments.add(latin1(argument));
-  }
-
-  /** Whether a write on the key had no number after a session was refused. Nothing can stop such a write on its way. */
-  wasWrittenWithoutSession(key: string): boolean {
-    return this.#unnumberedArguments.has(key);
+      for (const argument of args) this.#referee.note("write without a session", { key: latin1(argument) });
   }
 
   /**

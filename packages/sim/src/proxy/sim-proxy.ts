@@ -2,9 +2,11 @@ import type { NodeId } from "sherd/core/base";
 import type { Network } from "sherd/core/env";
 import { PROXY_LIMITS, PROXY_TICK_MS, type ProxyClient, type ProxyEnv, RedisProxy } from "sherd/core/proxy";
 import type { ClientSocket } from "sherd/core/service/connection";
+import type { Source } from "../evidence/index.ts";
 import { type HostProxy, type SimHost, SimProcess } from "../node/index.ts";
+import type { Referee } from "../referee/index.ts";
 import type { Random, World } from "../world/index.ts";
-import { type Circumstances, ClientMonitor } from "./client-monitor.ts";
+import { ClientMonitor, type MonitoredProxy } from "./client-monitor.ts";
 import { RespNetwork } from "./resp-network.ts";
 import type { SessionUses } from "./session-uses.ts";
 
@@ -26,13 +28,14 @@ const drawSettings = (random: Random): Settings => ({
 });
 
 /** The process of one proxy. */
-export class SimProxy implements HostProxy, Circumstances {
+export class SimProxy implements HostProxy, MonitoredProxy {
   readonly world: World;
+  readonly referee: Referee;
+  readonly name: string;
   readonly id: NodeId;
   readonly process: SimProcess;
   readonly pauseMsMax: number;
   readonly orderedPipelines: HostProxy["orderedPipelines"];
-  readonly hasSmallSessions: boolean;
   readonly sessions: SessionUses;
   isShuttingDown = false;
   readonly #settings: Settings;
@@ -45,20 +48,21 @@ export class SimProxy implements HostProxy, Circumstances {
   #expiredMs: number = Number.NEGATIVE_INFINITY;
 
   constructor(
-    world: World,
+    referee: Referee,
     name: string,
     id: NodeId,
-    hasSmallSessions: boolean,
     sessions: SessionUses,
-    settings: Settings = drawSettings(world.random.stream(`limits of ${name}`)),
+    settings: Settings = drawSettings(referee.world.random.stream(`limits of ${name}`)),
   ) {
+    const { world } = referee;
     this.world = world;
+    this.referee = referee;
+    this.name = name;
     this.id = id;
     this.process = new SimProcess(name, world, { ended() {}, mayEnd: () => false });
     this.pauseMsMax = settings.pauseMsMax;
     this.orderedPipelines = settings.orderedPipelines;
     this.#settings = settings;
-    this.hasSmallSessions = hasSmallSessions;
     this.sessions = sessions;
   }
 
@@ -80,6 +84,7 @@ export class SimProxy implements HostProxy, Circumstances {
     if (orderedPipelines !== undefined)
       world.coverage.count(`run with a proxy's ordered-pipelines ${orderedPipelines}`);
     this.#proxy = proxy;
+    this.referee.observer.watch(this.#sourceFor(hosts));
     const tick = (): void => {
       if (this.#proxy === undefined) return;
       this.#observe();
@@ -88,6 +93,20 @@ export class SimProxy implements HostProxy, Circumstances {
       world.after(PROXY_TICK_MS, () => process.run(tick));
     };
     tick();
+  }
+
+  #sourceFor(hosts: readonly SimHost[]): Source {
+    const place = { host: this.name };
+    let nodeChanges = 0;
+    return (report) => {
+      if (this.process.paused) report("paused", place);
+      if (nodeChanges !== this.nodeChanges) report("node changed", place);
+      nodeChanges = this.nodeChanges;
+      const [name = ""] = this.node?.split(":") ?? [];
+      for (const host of hosts)
+        if (host.wasAt(name) || RespNetwork.seedOf(host).host === name)
+          report("node in use", { ...place, to: host.name });
+    };
   }
 
   get nodeChanges(): number {

@@ -5,6 +5,7 @@ import { readSearchReply, SEARCH_REQUEST_CODEC } from "sherd/core/execution/stat
 import type { Node } from "sherd/core/node";
 import type { Replica } from "sherd/core/replication/replica";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import { outcomeOf } from "../excuses/index.ts";
 import type { SimHost, SimProcess } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
 import type { Program, Received } from "../transactions/index.ts";
@@ -32,10 +33,6 @@ const NAMES = Object.keys(INDEXES) as IndexName[];
 const PREFIXES = [[KEY_PREFIX], [KEY_PREFIX], [`${KEY_PREFIX}a:`], [`${KEY_PREFIX}a:`, `${KEY_PREFIX}b:`]] as const;
 /** These commands would disturb other workloads. */
 const WIPES: readonly Argv[] = [["flushall"], ["flushdb"], ["swapdb", "0", "1"], ["swapdb", "0", "1"]];
-/** The errors of an unavailable cluster, of an unfinished upgrade, and of the lowered limit for replies. */
-const EXPECTED_ERRORS = /^-(CLUSTERDOWN|TRYAGAIN|LOADING|Timeout limit)|SHERD_LEVEL_NOT_YET|the reply exceeds/;
-/** A proxy may move its client to another node, which does not have the cursor. */
-const LOST_CURSOR = /^-Cursor not found/;
 
 function missingIn(error: string): Answer | undefined {
   if (/no such index$|^-Unknown Index name$/.test(error)) return "no index";
@@ -147,18 +144,9 @@ export class SearchWorkload implements Workload {
     const what = typeof answer === "string" ? answer : (error?.slice(0, 40) ?? `${asked.command[0]} checked`);
     this.#world.coverage.count(`search: ${what}`);
     if (answer !== undefined) this.history.searches.push({ asked, answer, began, ended });
-    else if (!this.#isExpected(error as string))
+    else if (outcomeOf((reply as Failure).error, ["faults", "level", "search"]) !== "refused")
       throw new Violation("only expected errors are returned", `${showCommand(asked)}: ${error}`);
     return reply;
-  }
-
-  #isExpected(error: string): boolean {
-    const isFromDamage = error.includes("has failed on the leader") && this.#hasLostData;
-    return EXPECTED_ERRORS.test(error) || (LOST_CURSOR.test(error) && this.#stage.profile.proxies) || isFromDamage;
-  }
-
-  get #hasLostData(): boolean {
-    return this.#stage.hosts.some(({ mayHaveLostData }) => mayHaveLostData);
   }
 
   *#send(command: Argv): Program<Span | undefined> {

@@ -2,6 +2,7 @@ import type { Random } from "../world/index.ts";
 import { BloomFilters } from "./bloom-filters.ts";
 import { DocumentCopies, DocumentLists } from "./documents.ts";
 import type { Program, WorkloadOptions } from "./exchange.ts";
+import { exposuresOf } from "./exchange.ts";
 import { LIST_DATABASE, setupOf, type TransactionClient } from "./workloads.ts";
 
 /** The clients of the workloads on JSON documents and Bloom filters. It is used like `TransactionWorkloads`. */
@@ -12,7 +13,7 @@ export class BlobWorkloads {
 
   /** Some keys of each workload have the hash tag `tag`, so that a run can move them often. */
   constructor(random: Random, shared: WorkloadOptions, tag: string) {
-    const options = { ...shared, needsNewestLevel: true };
+    const options = { ...shared, exposures: [...exposuresOf(shared), "level" as const] };
     const documents = new DocumentLists(options, tag);
     const copies = new DocumentCopies(options, tag);
     const filters = new BloomFilters(options, tag);

@@ -1,4 +1,5 @@
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import { type Exposure, outcomeOf } from "../excuses/index.ts";
 import { Violation } from "../world/index.ts";
 
 /** A pipeline that a client sends on the RESP port of any node. */
@@ -30,14 +31,8 @@ export interface WorkloadOptions {
   count(what: string): void;
   /** How often replicas have lowered their log time. */
   lowerings?(): number;
-  /** A number that grows whenever a replica learns of a change of its leader. */
-  leaderChanges?(): number;
-  /** The nodes have lowered limits. Matches the errors with which they reject a request for its size. */
-  readonly overLimits?: RegExp;
-  /** No faults are injected, so every request must be served. */
-  readonly isFaultFree?: boolean;
-  /** The commands are rejected until an upgrade has ended. */
-  readonly needsNewestLevel?: boolean;
+  /** Why the nodes may refuse a request, besides its session and its script. By default, only faults can make them. */
+  readonly exposures?: readonly Exposure[];
 }
 
 /** The commands of one atomic request: a single command, or MULTI to EXEC. The last reply is the result. */
@@ -49,14 +44,13 @@ export type Result =
 
 export const multi = (commands: readonly Argv[]): Request => [["multi"], ...commands, ["exec"]];
 
-export const UNAVAILABLE: ReadonlySet<string> = new Set([
-  "CLUSTERDOWN",
-  "TRYAGAIN",
-  "MISCONF",
-  "LOADING",
-  "INDETERMINATE",
-]);
-const REJECTED = /^(NOSCRIPT|SESSION)/;
+export const exposuresOf = ({ exposures = ["faults"] }: WorkloadOptions): readonly Exposure[] => exposures;
+
+function ownExposuresOf(request: Request): Exposure[] {
+  const [name = ""] = request.at(-1) ?? [];
+  if (name === "sherd.once" || name === "sherd.open") return ["session"];
+  return name.startsWith("evalsha") ? ["script hash"] : [];
+}
 
 /** Sends the requests as one pipeline, and returns one result for each. */
 export function* send(
@@ -64,14 +58,12 @@ export function* send(
   requests: readonly Request[],
   how: Omit<Exchange, "commands"> = {},
 ): Program<Result[]> {
-  const leaderChanges = options.leaderChanges?.();
   const received = yield { ...how, commands: requests.flat() };
-  const hasLeaderChanged = leaderChanges !== options.leaderChanges?.();
   let end = 0;
   return requests.map((request) => {
     if (received === undefined) return { outcome: "refused" };
     end += request.length;
-    const result = resultOf(options, request, received.slice(end - request.length, end), hasLeaderChanged);
+    const result = resultOf(options, request, received.slice(end - request.length, end));
     options.count(`multi-key workloads: ${result.outcome}`);
     return result;
   });
@@ -86,32 +78,16 @@ export function* sendOne(
   return result as Result;
 }
 
-/** Throws a `Violation` for an error that is not documented. */
-export function resultOf(
-  options: WorkloadOptions,
-  request: Request,
-  received: readonly Received[],
-  hasLeaderChanged = false,
-): Result {
+/** Throws a `Violation` for an error that this request must never get. The connection checks the others' evidence. */
+export function resultOf(options: WorkloadOptions, request: Request, received: readonly Received[]): Result {
   const last = received[request.length - 1];
   if (last === undefined) return { outcome: "unknown" };
   const replies = received.map(({ reply }) => reply);
   const failure = replies.find((reply) => reply instanceof Failure);
   if (failure === undefined && !hasFailure(last.reply)) return { outcome: "done", ...last };
   if (failure !== undefined && last.reply instanceof Failure) {
-    const { kind, message } = failure;
-    const isUnavailable = UNAVAILABLE.has(kind) && options.isFaultFree !== true;
-    // Leaderships are transferred even without faults. A write in a client's session is then left to its client to retry.
-    const mustRetry = hasLeaderChanged && request.at(-1)?.[0] === "sherd.once";
-    if ((isUnavailable || mustRetry) && kind === "INDETERMINATE") {
-      if (!isUnavailable) options.count("multi-key workloads: retry after a leadership transfer");
-      return { outcome: "unknown", error: kind };
-    }
-    const isEarly = options.needsNewestLevel === true && message.includes("SHERD_LEVEL_NOT_YET");
-    // A shard that faults keep from committing cannot raise its level, and the write's wait for that times out.
-    const isLevelLate = options.isFaultFree !== true && message.includes("the newest level is not in force yet");
-    if (isUnavailable || isEarly || isLevelLate || REJECTED.test(kind) || options.overLimits?.test(message))
-      return { outcome: "refused", error: kind };
+    const outcome = outcomeOf(failure.error, [...exposuresOf(options), ...ownExposuresOf(request)]);
+    if (outcome !== undefined) return { outcome, error: failure.kind };
   }
   throw new Violation("only expected errors are returned", `${show(request)}: ${showReply(replies)}`);
 }

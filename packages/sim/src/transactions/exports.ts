@@ -1,11 +1,12 @@
 import { latin1, latin1Bytes, SLOT_COUNT } from "sherd/core/base";
-import { SNAPSHOT_LOST, SNAPSHOT_PAGES_CODEC, SNAPSHOT_ROWS_CODEC } from "sherd/core/execution/state-machine";
+import { SNAPSHOT_PAGES_CODEC, SNAPSHOT_ROWS_CODEC } from "sherd/core/execution/state-machine";
 import { idOf, topPagesOf } from "sherd/core/storage/btree";
 import { type KeyedRow, RowKind } from "sherd/core/storage/store";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import { outcomeOf } from "../excuses/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { BANK_DATABASES } from "./bank.ts";
-import { type Program, send, UNAVAILABLE, type WorkloadOptions } from "./exchange.ts";
+import { exposuresOf, type Program, send, type WorkloadOptions } from "./exchange.ts";
 
 /** A snapshot locks all shards, which hides the races of the other workloads if it happens often. */
 const SNAPSHOT_PROBABILITY = 0.15;
@@ -132,8 +133,7 @@ export class Exports {
   *#ask(command: Argv): Program<Seen | undefined> {
     const reply = (yield { commands: [command] })?.[0]?.reply;
     if (!(reply instanceof Failure)) return reply;
-    if (this.#options.isFaultFree !== true && (UNAVAILABLE.has(reply.kind) || reply.kind === SNAPSHOT_LOST))
-      return undefined;
+    if (outcomeOf(reply.error, [...exposuresOf(this.#options), "snapshot"]) !== undefined) return undefined;
     throw new Violation("only expected errors are returned", `${command.slice(0, 4).join(" ")}: ${showReply(reply)}`);
   }
 }

@@ -5,7 +5,8 @@
  *
  * Invariants
  * - A client is a generator that yields pipelines and is resumed with their replies, so it needs no I/O and no clock.
- * - A rejection is trusted: the request had no effect and never will. Any error that is not documented is a violation.
+ * - A rejection is trusted: the request had no effect and never will. Any error that `excuses/` does not list for such a
+ *   request is a violation. The caller's connections must check the evidence for the others.
  *
  * This folder does not open connections. Its caller provides them.
  */

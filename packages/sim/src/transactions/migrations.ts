@@ -1,6 +1,6 @@
 import { type Argv, Failure, showReply } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
-import { multi, type Program, resultOf, sendOne, show, type WorkloadOptions } from "./exchange.ts";
+import { exposuresOf, multi, type Program, resultOf, sendOne, show, type WorkloadOptions } from "./exchange.ts";
 
 export const MIGRATION_DATABASE = 7;
 /** There are enough keys for a new shard to get some of them. */
@@ -8,7 +8,7 @@ const KEYS_PER_ROUND = 8;
 const RESUME_PROBABILITY = 0.04;
 const SUSPEND_PROBABILITY = 0.3;
 /** The database still has expired keys, or the upgrade is not finished. */
-const NOT_YET = /only in an empty database|SHERD_LEVEL_NOT_YET/;
+const NOT_EMPTY = "only in an empty database";
 
 /**
  * Suspends expiry, stores keys and hash fields whose time has passed, and resumes expiry, in rounds. They must exist for
@@ -49,8 +49,12 @@ export class Migrations {
     const commands = [["sherd.expiry", action, String(MIGRATION_DATABASE)]];
     const received = yield { commands };
     const reply = received?.[0]?.reply;
-    if (received === undefined || (reply instanceof Failure && NOT_YET.test(reply.message))) return false;
-    const { outcome } = resultOf(this.#options, commands, received);
+    if (received === undefined || (reply instanceof Failure && reply.message.includes(NOT_EMPTY))) return false;
+    const { outcome } = resultOf(
+      { ...this.#options, exposures: [...exposuresOf(this.#options), "level"] },
+      commands,
+      received,
+    );
     this.#options.count(`migrations: ${action} ${outcome}`);
     // A late SUSPEND does no harm, because it succeeds only when all keys are gone.
     this.#mayResumeLate ||= outcome === "unknown" && action === "resume";

@@ -4,10 +4,14 @@ import { type CommandSpec, commandByName, type Reply } from "sherd/core/executio
 import type { Request } from "sherd/core/node";
 import { executeOrCoordinate } from "sherd/core/service/keyspace";
 import type { Command, Operation } from "../checkers/index.ts";
+import { type Exposure, needsExcuse, outcomeOf } from "../excuses/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 
 export const slotOf = (key: string): Slot => toSlot(keySlot(latin1Bytes(key)));
+
+/** Returns the whole text of an error, as a client sees it. */
+export const errorOf = ({ kind, text }: { readonly kind: string; readonly text: string }): string => `${kind} ${text}`;
 
 function command(name: string): CommandSpec {
   const spec = commandByName(latin1Bytes(name));
@@ -32,10 +36,12 @@ export function call(host: SimHost, operation: Operation, redirect: boolean, ans
   assert(operation.kind !== "exec", "a transaction needs a connection that queues it");
   const args = argsOf(operation);
   let completed = false;
+  const { referee } = host;
+  const [slot, fromMs] = [slotOf(operation.keys[0] as string), referee?.world.nowMs ?? 0];
   const request: Request = {
     spec: command(operation.kind),
     args,
-    slot: slotOf(operation.keys[0] as string),
+    slot,
     redirect,
     allowStale: false,
     complete: (reply) => {
@@ -44,6 +50,11 @@ export function call(host: SimHost, operation: Operation, redirect: boolean, ans
       // In production the arguments are views of a socket buffer that is reused after the reply. Overwriting them
       // exposes code that keeps them without copying.
       for (const arg of args) arg.fill(0xcc);
+      if (referee !== undefined && reply.type === "error" && needsExcuse(errorOf(reply))) {
+        const period = { fromMs, untilMs: referee.world.nowMs };
+        const groups = referee.groupsFor([slot], period);
+        referee.require({ ...period, groups, host: host.name, command: operation.kind, error: errorOf(reply) });
+      }
       answered(reply);
     },
   };
@@ -51,23 +62,15 @@ export function call(host: SimHost, operation: Operation, redirect: boolean, ans
 }
 
 /** Derives an operation's outcome from its reply, and stores the result in the operation. */
-export function interpretReply(operation: Operation, reply: Reply): "done" | "refused" | "unknown" {
+export function interpretReply(
+  operation: Operation,
+  reply: Reply,
+  exposures: readonly Exposure[] = ["faults"],
+): "done" | "refused" | "unknown" {
   if (reply.type === "error") {
-    switch (reply.kind) {
-      case "MOVED":
-      case "CLUSTERDOWN":
-      case "TRYAGAIN":
-      case "MISCONF":
-      case "LOADING":
-        return "refused";
-      case "INDETERMINATE":
-        return "unknown";
-      default:
-        throw new Violation(
-          "only expected errors are returned",
-          `#${operation.id} ${operation.kind}: ${reply.kind} ${reply.text}`,
-        );
-    }
+    const outcome = reply.kind === "MOVED" ? "refused" : outcomeOf(errorOf(reply), exposures);
+    if (outcome !== undefined) return outcome;
+    throw new Violation("only expected errors are returned", `#${operation.id} ${operation.kind}: ${errorOf(reply)}`);
   }
   if (!takeResult(operation, reply)) {
     throw new Violation("replies match their commands", `#${operation.id} ${operation.kind}: ${JSON.stringify(reply)}`);

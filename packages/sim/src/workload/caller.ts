@@ -18,6 +18,7 @@ export abstract class Caller {
   protected readonly random: Random;
   /** See `ConnectionHandler`. */
   protected readonly isDirect: boolean = false;
+  protected readonly provokes: string | undefined;
   readonly #thinkMs: readonly [number, number];
   readonly #world: World;
   readonly #hosts: readonly SimHost[];
@@ -68,6 +69,7 @@ export abstract class Caller {
     }
     this.#connection ??= ClientConnection.openForApplication(this.#world, this.random, this.random.pick(this.#hosts), {
       isDirect: this.isDirect,
+      provokes: this.provokes,
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });
@@ -75,7 +77,6 @@ export abstract class Caller {
     const commands = this.choose();
     this.#open = commands.length;
     this.#recorder.countUnrecorded(commands.length);
-    this.#recorder.hasScriptFlush ||= commands.some(([name, word]) => name === "script" && word === "flush");
     this.#connection.send(
       concatBytes(commands.map(([name, ...args]) => encodeCommand([name, ...args.map(latin1Bytes)]))),
     );

@@ -9,6 +9,7 @@ import {
   SCRIPTS,
   showReply,
 } from "../checkers/model/index.ts";
+import { outcomeOf } from "../excuses/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { AWAY_DATABASE, CollectionRequests, HOME_DATABASE, type KeyNames } from "./collection-requests.ts";
 import { type ClientDependencies, type Outcome, Requester } from "./requester.ts";
@@ -37,8 +38,6 @@ export interface CollectionOptions {
   /** Whether the client may send new requests now. `mayCopy` says whether those may copy values. */
   readonly maySend: () => boolean;
   readonly mayCopy: () => boolean;
-  /** Whether any client has sent SCRIPT FLUSH, or a node lacks the coordinator and so may answer NOSCRIPT in its place. */
-  readonly mayLoseScripts: () => boolean;
 }
 
 const inDatabase = (database: number, argv: Argv): Request =>
@@ -70,8 +69,6 @@ export class CollectionClient {
   #renamedKeys = 0;
   /** Whether an attempt at the current step of the fence had an unknown outcome. */
   #mayBeFenced = false;
-  /** The value of `mayLoseScripts` when the requests in flight were sent. */
-  #couldLoseScripts = false;
   /** Reads that must be sent before any other request. */
   #reads: readonly Request[] = [];
   #phase: "runs" | "stopped" | "finishing" | "last reads" | "finished" = "runs";
@@ -151,7 +148,6 @@ export class CollectionClient {
     const length = 1 + this.#random.below(PIPELINE_MAX);
     const requests = Array.from({ length }, () => this.#bySha(this.#requests.next(situation)));
     this.drawn += length;
-    this.#couldLoseScripts = this.#options.mayLoseScripts();
     this.#requester.send(requests, (outcomes) => {
       for (const [at, request] of requests.entries()) this.#checkOutcome(request, outcomes[at] as Outcome);
       this.#later(outcomes.includes("refused") && !this.#dependencies.isLimited ? RETRY_MS : THINK_MS);
@@ -171,12 +167,7 @@ export class CollectionClient {
     if (outcome === "unknown") return this.#states.unknown(request);
     if (outcome === "refused") return;
     const { reply } = outcome;
-    if (
-      reply instanceof Failure &&
-      reply.kind === "NOSCRIPT" &&
-      (this.#couldLoseScripts || this.#options.mayLoseScripts())
-    )
-      return this.#cached.clear();
+    if (reply instanceof Failure && outcomeOf(reply.error, ["script hash"]) !== undefined) return this.#cached.clear();
     this.heardMs = this.#dependencies.world.nowMs;
     this.#states.answered(request, reply);
     for (const { lua, sha } of Object.values(SCRIPTS)) if (request[0]?.[1] === lua) this.#cached.set(lua, sha);

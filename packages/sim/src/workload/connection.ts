@@ -2,6 +2,7 @@ import { RespError, RespMap, RespPush, RespReplyParser, type RespValue } from "@
 import { NEEDS_COORDINATOR, type Reply } from "sherd/core/execution/commands";
 import type { ClientSocket, Connection } from "sherd/core/service/connection";
 import type { HostProxy, SimHost, SimProcess } from "../node/index.ts";
+import { Conversation, type Referee } from "../referee/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
 const LATENCY_MS = [0.05, 0.6] as const;
@@ -12,6 +13,8 @@ export interface ConnectionHandler {
   onBroken(): void;
   /** The client has sessions of its own or is an operator's tool, so it never uses a proxy. */
   readonly isDirect?: boolean | undefined;
+  /** The client asks for this error on purpose, and checks it itself. */
+  readonly provokes?: string | undefined;
   /** The node has dropped the connection. */
   readonly onDestroyed?: () => void;
   /** The node has closed its side, and all its replies have arrived. */
@@ -29,6 +32,8 @@ export class ClientConnection {
   readonly #random: Random;
   readonly #handler: ConnectionHandler;
   readonly #replies: RespReplyParser = new RespReplyParser();
+  /** A proxy's monitor judges the errors of that proxy's clients. */
+  readonly #judged: { readonly referee: Referee; readonly conversation: Conversation } | undefined;
   #served: Pick<Connection, "onData" | "onEnd" | "onClose"> | undefined;
   #broken = false;
   /** The arrival time of the last chunk in each direction. Later chunks must not overtake it. */
@@ -76,6 +81,9 @@ export class ClientConnection {
     this.#random = random;
     this.#handler = handler;
     this.process = process;
+    const { referee } = host;
+    if (referee !== undefined && proxy === undefined)
+      this.#judged = { referee, conversation: new Conversation(referee, { host: host.name }) };
     process.onEnd(() => world.after(random.between(...LATENCY_MS), () => this.#break()));
     this.#toServer(() => {
       const socket = this.#socket(host);
@@ -88,6 +96,7 @@ export class ClientConnection {
   }
 
   send(bytes: Uint8Array): void {
+    this.#judged?.conversation.onRequests(bytes);
     for (let from = 0; from < bytes.length; ) {
       const whole = this.#random.chance(0.8);
       const to = whole ? bytes.length : from + 1 + this.#random.below(bytes.length - from);
@@ -120,15 +129,20 @@ export class ClientConnection {
   }
 
   #socket({ node }: SimHost): ClientSocket {
+    const closesWhenCutOff = (): boolean => node?.map.settings?.closeWhenCutOff === true;
     // With this setting or after a demotion, any client must expect the end of its connection. Otherwise it would miss a reply.
     const onEnd = (): void => {
-      const mayClose = node?.map.settings?.closeWhenCutOff === true || node?.map.demotedAt !== undefined;
+      const mayClose = closesWhenCutOff() || node?.map.demotedAt !== undefined;
       // The proxy's monitor judges whether it may close a connection.
       if ((!mayClose && !this.isProxied) || this.#broken) return;
       this.#break();
       this.close();
     };
     const { onClosed = onEnd, onDestroyed = (): void => this.#world.after(0, onEnd) } = this.#handler;
+    const judgeEnd = (): void => {
+      if (this.#broken || this.#judged === undefined) return;
+      this.#judged.referee.require({ ...this.#judged.conversation.onClosed(), closesWhenCutOff: closesWhenCutOff() });
+    };
     return {
       remoteAddress: "client:1",
       localAddress: "node:1",
@@ -136,10 +150,14 @@ export class ClientConnection {
       pause: () => {},
       resume: () => {},
       close: () => {
+        judgeEnd();
         const delayMs = Math.max(0, this.#toClientMs - this.#world.nowMs) + LATENCY_MS[0];
         this.#world.after(delayMs, onClosed);
       },
-      destroy: onDestroyed,
+      destroy: () => {
+        judgeEnd();
+        onDestroyed();
+      },
       write: (bytes) => {
         const copy = bytes.slice();
         this.#toClientMs = Math.max(this.#toClientMs, this.#world.nowMs + this.#random.between(...LATENCY_MS));
@@ -151,7 +169,17 @@ export class ClientConnection {
 
   #receive(bytes: Uint8Array): void {
     if (this.#broken) return;
-    for (const value of this.#replies.push(bytes)) this.#handler.onReply(replyOf(value));
+    for (const value of this.#replies.push(bytes)) {
+      this.#judge(value);
+      this.#handler.onReply(replyOf(value));
+    }
+  }
+
+  #judge(value: RespValue): void {
+    if (this.#judged === undefined || this.#judged.conversation.isPush(value)) return;
+    const incident = this.#judged.conversation.onReply(value);
+    if (incident !== undefined && (value as RespError).kind !== this.#handler.provokes)
+      this.#judged.referee.require(incident);
   }
 }
 

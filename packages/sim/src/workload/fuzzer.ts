@@ -1,6 +1,8 @@
 import type { Reply } from "sherd/core/execution/commands";
+import { outcomeOf } from "../excuses/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
+import { errorOf } from "./call.ts";
 import { Caller } from "./caller.ts";
 import { CommandGenerator, type Vocabulary } from "./command-generator.ts";
 import type { Recorder } from "./recorder.ts";
@@ -15,11 +17,8 @@ const RUNS = ["eval", "evalsha"] as const;
 const DATABASE_PROBABILITY = 0.25;
 const SWAP_PROBABILITY = 0.08;
 const KEYSPACE_PROBABILITY = 0.2;
-/** The expected error codes. Those of the first line mean that the command does not fit the data. */
-const ERRORS = new Set([
-  ..."ERR WRONGTYPE INVALIDOBJ NOGROUP BUSYGROUP BUSYKEY NOSCRIPT CROSSSLOT EXECABORT".split(" "),
-  ..."CLUSTERDOWN TRYAGAIN MISCONF LOADING INDETERMINATE".split(" "),
-]);
+/** The codes of the errors which say that a command does not fit the data. */
+const RESULTS = new Set("ERR WRONGTYPE INVALIDOBJ NOGROUP BUSYGROUP BUSYKEY CROSSSLOT EXECABORT".split(" "));
 
 /**
  * A fuzzing client, which sends every command of its vocabulary to keys that only fuzzing clients use. No model
@@ -88,7 +87,8 @@ export class Fuzzer extends Caller {
   }
 
   protected checkReply(reply: Reply): void {
-    if (reply.type === "error" && !ERRORS.has(reply.kind)) {
+    if (reply.type !== "error" || RESULTS.has(reply.kind)) return;
+    if (outcomeOf(errorOf(reply), ["faults", "script hash"]) === undefined) {
       throw new Violation("only expected errors are returned", `${this.name}: ${reply.kind} ${reply.text}`);
     }
   }

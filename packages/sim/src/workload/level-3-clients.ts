@@ -48,6 +48,7 @@ abstract class Level3Client extends Caller {
 /** Sends SHERD.ONCE with the id of a node's session, and expects the reply that there is no such session. */
 export class SessionIntruder extends Level3Client {
   protected override readonly isDirect = true;
+  protected override readonly provokes = "SESSIONUNKNOWN";
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
     super("intruder", name, world, hosts, recorder);

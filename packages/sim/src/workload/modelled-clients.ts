@@ -1,5 +1,4 @@
 import { type GroupId, LEVEL_1, LEVEL_2, LEVEL_3, type Level, type Slot } from "sherd/core/base";
-import { coordinatorOf } from "sherd/core/replication/cluster";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
@@ -75,15 +74,8 @@ export class ModelledClients {
       maySend: () => user.drawn < recorder.operations * REQUESTS_PER_OPERATION && this.#hasLevel(near, LEVEL_2),
       // At format level 2, the copy of a collection that has shrunk may share its pages with another collection.
       mayCopy: () => this.#hasLevel(near, LEVEL_3),
-      mayLoseScripts: () => recorder.hasScriptFlush || this.#lacksCoordinator,
     });
     return user;
-  }
-
-  get #lacksCoordinator(): boolean {
-    return this.#options.hosts.some(
-      ({ node }) => node !== undefined && node.map.shards.length > 1 && coordinatorOf(node.map) === undefined,
-    );
   }
 
   #shardOf(key: string): GroupId {

@@ -1,13 +1,14 @@
 import { isInRange, type Slot } from "sherd/core/base";
 import type { Handovers } from "../checkers/index.ts";
+import { ABORTS } from "../checkers/index.ts";
 import type { SimHost } from "../node/index.ts";
+import type { Referee } from "../referee/index.ts";
 import type { Program } from "../transactions/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
 import { MovingKeys } from "./moving-keys.ts";
 import { awaitRunners, ProgramRunner } from "./program-runner.ts";
 import type { Recorder } from "./recorder.ts";
-import { OVER_LIMITS } from "./requester.ts";
 
 /** No other client uses these databases. Faults clear the second one. */
 const DATABASE = 14;
@@ -18,6 +19,7 @@ export interface MovingKeyOptions {
   readonly hosts: readonly SimHost[];
   readonly recorder: Recorder;
   readonly handovers: Handovers;
+  readonly referee: Referee;
   /** The run has tiny limits for commands. */
   readonly isLimited: boolean;
 }
@@ -33,7 +35,7 @@ export class MovingKeyClients {
   #hosts: readonly SimHost[];
   #isStopped = false;
 
-  constructor(world: World, { hosts, recorder, handovers, isLimited }: MovingKeyOptions) {
+  constructor(world: World, { hosts, recorder, handovers, referee, isLimited }: MovingKeyOptions) {
     const random = world.random.stream("moving keys");
     const tag = `{moving:${random.below(100)}}`;
     this.slot = slotOf(tag);
@@ -44,13 +46,12 @@ export class MovingKeyClients {
     const options = {
       moment: () => world.moment(),
       count: (what: string) => world.coverage.count(what),
-      ...(isLimited && { overLimits: OVER_LIMITS }),
+      exposures: isLimited ? (["faults", "size"] as const) : (["faults"] as const),
     };
     const keys = new MovingKeys(options, tag, {
       isMoving: () => hosts.some((host) => this.#isMovedBy(host)),
       handovers: () => this.handovers,
-      hasMoved: (key) => handovers.ownersOf(slotOf(key)).length > 1,
-      hasLostWatch: (key) => recorder.hasLostWatch(key),
+      checkAbort: (key, since) => referee.require(referee.abortOf({ key, since }, world.moment()), ABORTS),
       isStopped: () => this.#isStopped,
     });
     const runner = (

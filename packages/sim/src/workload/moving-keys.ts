@@ -22,10 +22,8 @@ export interface SlotMoves {
   isMoving(): boolean;
   /** The number of its handovers so far. */
   handovers(): number;
-  /** Whether the slot of any key has ever been handed over. */
-  hasMoved(key: string): boolean;
-  /** Whether a proxy has lost a WATCH of the key. */
-  hasLostWatch(key: string): boolean;
+  /** Throws a `Violation` unless the WATCH of an unchanged key, which was sent at the moment `since`, has ended. */
+  checkAbort(key: string, since: number): void;
   /** Whether the clients should end their work without waiting for another move. */
   isStopped(): boolean;
 }
@@ -143,11 +141,10 @@ export class MovingKeys {
     this.#watches += 1;
     const key = `bystander:${this.#watches}`;
     const written = yield* sendOne(this.#options, [["set", key, "1"]], { when: this.#isDue });
+    const since = this.#options.moment();
     if (written.outcome !== "done" || (yield* watchAndRead(this.#options, [key], [])) === undefined) return;
     const result = yield* sendOne(this.#options, multi([["del", key]]), { when: this.#isIdle, continues: true });
-    if (result.outcome !== "done" || result.reply !== null || this.#moves.hasMoved(key)) return;
-    if (this.#moves.hasLostWatch(key)) return;
-    throw new Violation("EXEC aborts only if a watched key may have changed", `${key} has neither changed nor moved`);
+    if (result.outcome === "done" && result.reply === null) this.#moves.checkAbort(key, since);
   }
 
   /** Writes one new key between two handovers. Nothing overwrites it, so the checker of rows notices if it is lost. */

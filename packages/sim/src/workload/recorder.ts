@@ -19,10 +19,7 @@ export class Recorder {
   readonly surveys: Survey[] = [];
   /** The history of the one stream that is checked. */
   readonly stream: StreamHistory = new StreamHistory();
-  /** A client has sent SCRIPT FLUSH. */
-  hasScriptFlush = false;
   readonly #keyWaitsMs: Map<Slot, number> = new Map();
-  readonly #lostWatches: { readonly key: string; readonly moment: number }[] = [];
   #unrecorded = 0;
 
   constructor(world: World) {
@@ -85,15 +82,6 @@ export class Recorder {
   /** Returns the time of the last `addKeyWait` for the slot, or 0. */
   keyWaitMs(slot: Slot): number {
     return this.#keyWaitsMs.get(slot) ?? 0;
-  }
-
-  /** Records that a proxy makes a transaction fail, because a fault has ended its WATCH of the key. */
-  addLostWatch(key: string): void {
-    this.#lostWatches.push({ key, moment: this.#world.moment() });
-  }
-
-  hasLostWatch(key: string, since = 0, until: number = Number.POSITIVE_INFINITY): boolean {
-    return this.#lostWatches.some((lost) => lost.key === key && lost.moment > since && lost.moment < until);
   }
 
   addSurvey(survey: Survey): void {

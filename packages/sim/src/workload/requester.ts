@@ -2,6 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, latin1, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import { type Argv, Failure, type Request, type Seen, show, showReply } from "../checkers/model/index.ts";
+import { type Exposure, outcomeOf } from "../excuses/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
@@ -9,10 +10,7 @@ import { ClientConnection } from "./connection.ts";
 const MOVE_PROBABILITY = 0.03;
 /** A node that has just rejected a request may stay partitioned for a long time. */
 const MOVE_AFTER_REFUSAL_PROBABILITY = 0.5;
-const REFUSALS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "MISCONF", "LOADING"]);
-/** Errors that any run may see. The simulator's instruction limit for scripts is low. */
-const REFUSED_IN_ANY_RUN = /SHERD_LEVEL_NOT_YET|instructions, and nothing was done/;
-export const OVER_LIMITS: RegExp = /SHERD_TRANSACTION_TOO_COSTLY|SHERD_VALUES_TOO_LARGE/;
+const EXPOSURES: readonly Exposure[] = ["faults", "level", "script length"];
 
 /** "refused": the request had no effect and never will. "unknown": it may take effect at any later time, or never. */
 export type Outcome = "refused" | "unknown" | { readonly reply: Seen };
@@ -125,14 +123,16 @@ export class Requester {
       if (this.#isRefusal(failure) && reply instanceof Failure && reply.kind === "EXECABORT") return "refused";
       throw new Violation("only expected errors are returned", `${show(request)}: ${showReply([...queued, reply])}`);
     }
-    if (reply instanceof Failure && reply.kind === "INDETERMINATE") return "unknown";
-    return this.#isRefusal(reply) ? "refused" : { reply };
+    return this.#meaningOf(reply) ?? { reply };
   }
 
   #isRefusal(reply: Seen): boolean {
-    if (!(reply instanceof Failure)) return false;
-    if (REFUSALS.has(reply.kind) || REFUSED_IN_ANY_RUN.test(reply.message)) return true;
-    return this.#dependencies.isLimited && OVER_LIMITS.test(reply.message);
+    return this.#meaningOf(reply) === "refused";
+  }
+
+  #meaningOf(reply: Seen): "refused" | "unknown" | undefined {
+    if (!(reply instanceof Failure)) return undefined;
+    return outcomeOf(reply.error, this.#dependencies.isLimited ? [...EXPOSURES, "size"] : EXPOSURES);
   }
 }
 

@@ -1,9 +1,10 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import type { Operation } from "../checkers/index.ts";
+import { isHiddenByProxy, outcomeOf } from "../excuses/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { shardOf } from "../plan.ts";
 import type { Random, World } from "../world/index.ts";
-import { slotOf } from "./call.ts";
+import { errorOf, slotOf } from "./call.ts";
 import { chooseOperation, type Mixture, type PlannedOperation } from "./planned-operation.ts";
 import type { Recorder } from "./recorder.ts";
 import { RetryConnection } from "./retry-connection.ts";
@@ -19,8 +20,10 @@ interface Pace {
 const SEPARATE: Pace = { lanes: 3, thinkMs: [1, 60], againMs: [1, 400] };
 /** The shared connection sets the pace, so that retries are sent together. */
 const PIPELINED: Pace = { lanes: 6, thinkMs: [0, 0], againMs: [0, 0] };
-/** The errors after which a command is retried, because it had no effect or its outcome is unknown. */
-const REPEATED: ReadonlySet<string> = new Set(["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "INDETERMINATE"]);
+
+/** Whether a command is retried after this error, because it had no effect or its outcome is unknown. */
+const isRepeated = (error: { readonly kind: string; readonly text: string }): boolean =>
+  error.kind === "MOVED" || (isHiddenByProxy(errorOf(error)) && outcomeOf(errorOf(error), ["faults"]) !== undefined);
 
 interface Session {
   readonly id: number;
@@ -139,7 +142,7 @@ class Lane {
     const bytes = encodeCommand(["SHERD.OPEN", operation.keys[0] as string, String(base)]);
     const again = (): void => this.#later(() => this.#begin(operation));
     this.#line.ask(bytes, again, (reply) => {
-      if (reply.type === "error" && REPEATED.has(reply.kind)) again();
+      if (reply.type === "error" && isRepeated(reply)) again();
       else if (reply.type === "integer") {
         const id = Number(reply.value);
         // Another lane may have opened a session meanwhile. The redundant one is left to expire.
@@ -176,8 +179,8 @@ class Lane {
       const outcome = transmission.take(reply);
       // This was the reply to MULTI or to a queued command, not yet to EXEC.
       if (outcome === undefined) return false;
-      const error = transmission.errorIn(reply)?.kind ?? "";
-      if (REPEATED.has(error)) again(error === "INDETERMINATE");
+      const error = transmission.errorIn(reply);
+      if (error !== undefined && isRepeated(error)) again(outcome === "unknown");
       else answered(outcome);
       return true;
     });

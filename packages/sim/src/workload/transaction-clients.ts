@@ -12,9 +12,7 @@ import type { Random, World } from "../world/index.ts";
 import { changeOrderModes } from "./order-operator.ts";
 import { awaitRunners, ProgramRunner } from "./program-runner.ts";
 import type { Recorder } from "./recorder.ts";
-import { OVER_LIMITS } from "./requester.ts";
 
-const FIRST_LEADER_TERM = 2;
 /** The clients of `OrderModes` use this many slots, evenly spaced, so that some of them share a shard. */
 const ORDERED_SLOTS = 6;
 
@@ -74,12 +72,7 @@ export class TransactionClients {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
       lowerings: () => world.coverage.of("probe: replica: log time lowered"),
-      leaderChanges: () =>
-        options.hosts
-          .flatMap(({ node }) => [...(node?.replicas() ?? [])])
-          .reduce((sum, { term }) => sum + Math.max(0, term - FIRST_LEADER_TERM), 0),
-      isFaultFree: options.isFaultFree,
-      ...(options.isLimited && { overLimits: OVER_LIMITS }),
+      exposures: [...(options.isFaultFree ? [] : ["faults" as const]), ...(options.isLimited ? ["size" as const] : [])],
     };
     this.#workloads = new TransactionWorkloads(random, shared);
     if (options.hasBlobs) this.#blobs = new BlobWorkloads(random, shared, hashTagOfSlot(options.movingSlot ?? 0));

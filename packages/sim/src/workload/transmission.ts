@@ -2,8 +2,9 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import { type Command, describe, type Operation, type Watched } from "../checkers/index.ts";
+import { needsExcuse } from "../excuses/index.ts";
 import { Violation } from "../world/index.ts";
-import { argsOf, interpretReply } from "./call.ts";
+import { argsOf, errorOf, interpretReply } from "./call.ts";
 
 /**
  * An operation in flight on a connection. Its preamble (WATCH, or MULTI and the queued commands) gets separate replies,
@@ -37,8 +38,8 @@ export class Transmission {
       return undefined;
     }
     if (reply.type !== "error" || reply.kind !== "EXECABORT") return interpretReply(this.operation, reply);
-    // The transaction started before the node had loaded its ACL.
-    if (reply.text.includes("LOADING")) return interpretReply(this.operation, { ...reply, kind: "LOADING" });
+    // EXEC itself was refused, for example because the transaction started before the node had loaded its ACL.
+    if (needsExcuse(errorOf(reply))) return interpretReply(this.operation, reply);
     // Otherwise, EXECABORT is valid only if a command could not be queued.
     return this.#error === undefined ? this.#unexpectedReply(reply) : interpretReply(this.operation, this.#error);
   }

@@ -21,7 +21,8 @@ export class World {
   readonly #observers: { readonly everyMs: number; readonly look: () => void; dueMs: number }[] = [];
   #nowMs = 0;
   #events = 0;
-  #moments = 0;
+  /** The virtual time of each moment. */
+  readonly #momentsMs: number[] = [0];
 
   constructor(seed: bigint, print?: (line: string) => void, isOld = false) {
     this.seed = seed;
@@ -39,13 +40,17 @@ export class World {
   }
 
   get lastMoment(): number {
-    return this.#moments;
+    return this.#momentsMs.length - 1;
   }
 
   /** Advances the logical clock, which orders the clients' observations even at the same virtual time. */
   moment(): number {
-    this.#moments += 1;
-    return this.#moments;
+    return this.#momentsMs.push(this.#nowMs) - 1;
+  }
+
+  /** Returns the virtual time of a moment, or infinity if that has not come yet. */
+  msOf(moment: number): number {
+    return this.#momentsMs[moment] ?? Number.POSITIVE_INFINITY;
   }
 
   after(delayMs: number, event: () => void): void {

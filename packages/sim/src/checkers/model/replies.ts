@@ -7,6 +7,11 @@ export class Failure extends Error {
     super(text);
     this.kind = kind;
   }
+
+  /** The whole text, as a client sees it. */
+  get error(): string {
+    return `${this.kind} ${this.message}`;
+  }
 }
 
 /** A flat array whose groups (members, or fields with their values) may come in any order. */

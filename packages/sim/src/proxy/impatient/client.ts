@@ -1,6 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client/protocol";
 import { concatBytes, latin1 } from "sherd/core/base";
 import type { KeyWrite } from "../../checkers/index.ts";
+import { type Exposure, outcomeOf } from "../../excuses/index.ts";
 import { encode } from "../../workload/index.ts";
 import { type Random, Violation, type World } from "../../world/index.ts";
 import type { SimProxy } from "../sim-proxy.ts";
@@ -17,8 +18,9 @@ const NO_WAIT_PROBABILITY = 0.1;
 const NO_TIMEOUT_PROBABILITY = 0.15;
 export const CLOSE_DELAY_MS_MAX = 200;
 const CLOSE_DELAYS_MS = [0, 0, 0.1, 5, CLOSE_DELAY_MS_MAX] as const;
-/** The proxy's monitor judges whether these are justified. Any other error means that a request is wrong. */
-const EXPECTED_ERROR = /^(INDETERMINATE|CLUSTERDOWN|TRYAGAIN|LOADING|MISCONF|CROSSSLOT|EXECABORT|ERR SHERD_)/;
+/** These errors only follow another one, or say that the keys are in several shards. */
+const RESULTS = /^(CROSSSLOT|EXECABORT) /;
+const EXPOSURES: readonly Exposure[] = ["faults", "level", "size"];
 
 /** What a client needs from the clients with which it shares its keys. */
 export interface Peers {
@@ -109,7 +111,7 @@ export class ImpatientClient {
   #onReply(reply: RespValue): void {
     const values = Array.isArray(reply) ? reply : [reply];
     const error = values.find((value) => value instanceof RespError);
-    if (error !== undefined && !EXPECTED_ERROR.test(error.message))
+    if (error !== undefined && !RESULTS.test(error.message) && outcomeOf(error.message, EXPOSURES) === undefined)
       throw new Violation("only expected errors are returned", `${this.#name} got ${error.message}`);
     if (this.#isSelecting) {
       this.#isSelecting = false;
@@ -122,6 +124,7 @@ export class ImpatientClient {
     this.#open.shift();
     const element = values.at(-1);
     sent.write.isAcknowledged = error === undefined;
+    if (error === undefined) sent.write.answered = this.#world.moment();
     if (element instanceof Uint8Array) sent.write.popped = latin1(element);
     this.#trace(`has the reply to ${sent.write.name}: ${error?.message ?? sent.write.popped ?? "done"}`);
     if (error === undefined) this.#world.coverage.count(`impatient client: ${sent.request.kind} acknowledged`);

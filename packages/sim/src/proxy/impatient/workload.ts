@@ -1,4 +1,4 @@
-import { checkAbandonedWrites } from "../../checkers/index.ts";
+import { checkAbandonedWrites, type KeyHistory } from "../../checkers/index.ts";
 import type { Seen } from "../../checkers/model/index.ts";
 import type { Stage, Workload } from "../../stage.ts";
 import { type Outcome, Requester } from "../../workload/index.ts";
@@ -28,11 +28,9 @@ export class ImpatientWorkload implements Workload {
   readonly #stage: Stage;
   readonly #load: typeof ALONE | typeof BESIDE;
   readonly #teams: readonly Team[];
-  readonly #mayBeFlushed: boolean;
 
-  constructor(stage: Stage, proxies: readonly SimProxy[], mayBeFlushed: boolean) {
+  constructor(stage: Stage, proxies: readonly SimProxy[]) {
     this.#stage = stage;
-    this.#mayBeFlushed = mayBeFlushed;
     this.#load = stage.profile.commands || stage.profile.search !== undefined ? BESIDE : ALONE;
     const { teams, database } = this.#load;
     this.#teams = Array.from(
@@ -54,7 +52,7 @@ export class ImpatientWorkload implements Workload {
   }
 
   finish(): void {
-    const { world } = this.#stage;
+    const { world, referee } = this.#stage;
     const isIdle = (): boolean => this.#teams.every((team) => team.isIdle);
     world.runFor(LIVENESS_MS, isIdle);
     if (!isIdle()) throw new Violation("every request gets a reply", "a client of a proxy still waits for its write");
@@ -64,9 +62,9 @@ export class ImpatientWorkload implements Workload {
       const values = this.#read([...writesByKey.keys()]);
       for (const [at, [key, writes]] of [...writesByKey].entries()) {
         const names = namesIn(values[at] as Seen);
-        const isOrdered = !proxy.sessions.wasWrittenWithoutSession(key);
-        if (!isOrdered) world.coverage.count("proxy: key written without a session");
-        checkAbandonedWrites({ key, writes, names, isOrdered, mayBeFlushed: this.#mayBeFlushed });
+        const judge: KeyHistory["judge"] = (anomaly, since, until) =>
+          referee.verdictOn({ anomaly, key, proxy: proxy.name, fromMs: world.msOf(since), untilMs: world.msOf(until) });
+        checkAbandonedWrites({ key, writes, names, judge });
         for (const { name } of writes.filter(({ abandoned, isPop }) => abandoned !== undefined && !isPop))
           world.coverage.count(`impatient client: abandoned write ${names.includes(name) ? "present" : "absent"}`);
       }
