@@ -45,6 +45,7 @@ const need = (kinds: Need["kinds"], at: Need["at"], withinMs = 0): Need => ({ ki
 
 const OUTAGE = [
   need("failure", "quorum", RECOVERY_MS),
+  need(["applying slow"], "leader", RECOVERY_MS),
   need(["message lost", "clock drifting"], "group", RECOVERY_MS),
 ] as const;
 const PROXY_OUTAGE = [...OUTAGE, need("failure", "proxy", RECOVERY_MS)] as const;
