@@ -13,7 +13,14 @@ import type { ComparisonLimits } from "sherd/core/replication/comparison";
 import type { ServerInfo } from "sherd/core/service/admin";
 import { Agreement, type Handovers } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
-import { type FaultRecord, hostSource, networkSource, Observer, votersSource } from "./evidence/index.ts";
+import {
+  type FaultRecord,
+  hostSource,
+  networkSource,
+  Observer,
+  replicaSource,
+  votersSource,
+} from "./evidence/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
 import { drawComparisonLimits, type NodeWatcher, type Sabotage, SimHost, type Sizes } from "./node/index.ts";
 import { makePlan, nodeInfo, shardOf } from "./plan.ts";
@@ -152,6 +159,7 @@ export class Cluster {
     const observer = new Observer(world);
     for (const host of hosts) observer.watch(hostSource(world, host));
     observer.watch(networkSource(network, new Map(hosts.map(({ info, name }) => [info.id, name]))));
+    observer.watch(replicaSource(world, hosts));
     observer.watch(votersSource(world, observer.record, plan, hosts));
     return observer;
   }

@@ -40,7 +40,7 @@ export function commandOf(job: Job): string {
 }
 
 export function outcomeOf(job: Job, result: RunResult): Outcome {
-  const { hash, virtualMs, operations, undecided, coverage, violation } = result;
+  const { hash, virtualMs, operations, undecided, coverage, pauses, violation } = result;
   return {
     seed: job.seed,
     hash,
@@ -48,6 +48,7 @@ export function outcomeOf(job: Job, result: RunResult): Outcome {
     operations,
     undecided,
     coverage: coverage.entries(),
+    pauses,
     failure:
       violation === undefined
         ? undefined

@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
+import type { Pause } from "./availability/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { V8_FLAGS } from "./v8-flags.ts";
 
@@ -29,6 +30,7 @@ export interface Outcome {
   readonly operations: number;
   readonly undecided: number;
   readonly coverage: readonly (readonly [what: string, count: number])[];
+  readonly pauses: readonly Pause[];
   /** The violated invariant and the report to print, if the run failed. */
   readonly failure: { readonly invariant: string; readonly report: string } | undefined;
 }

@@ -13,6 +13,7 @@ import { type Goal, HIT_RATE_MIN, measureHitRate, search } from "./seeds/index.t
 /** The interval between progress lines with `--minutes`. */
 const PROGRESS_MS = 10_000;
 const HIT_RATE_SEEDS = 12;
+const SEEDS_WITHOUT_PAUSES_MAX = 10;
 
 const USAGE = `Usage: npm run sim -- [options]
 
@@ -22,6 +23,7 @@ Options:
   --seed N          The first seed (default: 1; with --minutes or --hit-rate, the current time).
   --seeds N         Run N consecutive seeds (default: 1; with --hit-rate, ${HIT_RATE_SEEDS}).
   --minutes N       Run consecutive seeds for N minutes.
+  --min-faults N    Run consecutive seeds until the pauses of at least N faults have been measured.
   --twice           Run each seed twice and check that the traces are identical.
   --workers N       The number of worker processes for several runs (default: one per core).
   --profile NAME    The profile (default: the bug's, or "default" for a single run; of several seeds, half get "everything").
@@ -64,6 +66,7 @@ const readOptions = () =>
       age: { type: "string" },
       engine: { type: "string" },
       minutes: { type: "string" },
+      "min-faults": { type: "string" },
       workers: { type: "string" },
       twice: { type: "boolean", default: false },
       faults: { type: "string" },
@@ -98,6 +101,7 @@ async function main(): Promise<number> {
   if (values["hit-rate"] !== undefined) return checkGoals(values["hit-rate"], printHitRate);
   if (values.bug === "all") return allBugs();
   if (values.minutes !== undefined) return series(job, minutesOf(values.minutes));
+  if (values["min-faults"] !== undefined) return series(job, faultsOf(values["min-faults"]));
   const seeds = count(values.seeds ?? "1", "seeds");
   return seeds > 1 || values.twice ? series(job, seeds) : one(job);
 }
@@ -183,12 +187,11 @@ function checkGoals(choice: string, check: (goal: Goal) => boolean): number {
   return chosen.map(check).includes(false) ? 1 : 0;
 }
 
-interface Until {
-  readonly untilMs: number;
-}
+/** Tells whether a series has run long enough. */
+type Until = (summary: Summary) => boolean;
 
 /**
- * Runs seeds in worker processes until a count or a deadline is reached, or a run fails. Cycles through the profiles
+ * Runs seeds in worker processes until their limit is reached, or a run fails. Cycles through the profiles
  * unless the job names a profile or a bug.
  */
 async function series(job: Job, limit: number | Until): Promise<number> {
@@ -205,7 +208,7 @@ async function series(job: Job, limit: number | Until): Promise<number> {
       again = undefined;
       return second;
     }
-    const over = typeof limit === "number" ? given >= limit : performance.now() >= limit.untilMs;
+    const over = typeof limit === "number" ? given >= limit : limit(summary);
     if (over) return undefined;
     const named = job.profile === "each" ? profileInTurn(first + given) : job.profile;
     const profile = named ?? (job.bug === undefined ? profileOf(first + given) : undefined);
@@ -251,11 +254,13 @@ function readJob(): Job {
   }
   if (values.minutes !== undefined) minutesOf(values.minutes);
   if (values.workers !== undefined) count(values.workers, "workers");
-  const several = values.minutes !== undefined || count(values.seeds ?? "1", "seeds") > 1 || values.twice;
+  if (values["min-faults"] !== undefined) faultsOf(values["min-faults"]);
+  const several =
+    (values.minutes ?? values["min-faults"]) !== undefined || count(values.seeds ?? "1", "seeds") > 1 || values.twice;
   if (profile !== undefined && !(profile in PROFILES) && !(profile === "each" && several))
     throw new RangeError(`Unknown profile "${profile}".`);
   if (values.minimize && several)
-    throw new RangeError("--minimize needs a single run. Omit --seeds, --minutes and --twice.");
+    throw new RangeError("--minimize needs a single run. Omit --seeds, --minutes, --min-faults and --twice.");
   if (bug !== undefined && bug !== "all" && bugByName(bug) === undefined) {
     throw new RangeError(`Unknown bug "${bug}".`);
   }
@@ -282,7 +287,14 @@ function readJob(): Job {
 function minutesOf(text: string): Until {
   const minutes = Number(text);
   if (!(minutes > 0)) throw new RangeError("--minutes must be a positive number.");
-  return { untilMs: performance.now() + minutes * 60_000 };
+  const untilMs = performance.now() + minutes * 60_000;
+  return () => performance.now() >= untilMs;
+}
+
+function faultsOf(text: string): Until {
+  const faults = count(text, "min-faults");
+  // A profile without a probe or without faults would never get there.
+  return ({ pauses, seeds }) => pauses.length >= faults || (seeds >= SEEDS_WITHOUT_PAUSES_MAX && pauses.length === 0);
 }
 
 function count(text: string, option: string): number {

@@ -196,7 +196,7 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
     members,
     rivals: kind.rivals === true,
     corruptsMember: kind.corruptsMember,
-    faultsMsMin: kind.compacting === true ? COMPACTING_MS : 0,
+    faultsMsMin: kind.faultsMsMin ?? (kind.compacting === true ? COMPACTING_MS : 0),
     sizes: {
       ...drawSizes(random, compacting),
       ...(limits.chance(kind.tinyLimits ?? 0.4)
@@ -210,7 +210,7 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
     engineMs: random.chance(0.3) ? SLOW_ENGINE_MS : [0.02, 1.5],
     // A profile for the workloads over several shards leaves most of its steps to them.
-    clients: 3 + random.below(kind.transactions === 1 || kind.moves === 1 ? 1 : 8),
+    clients: kind.clients ?? 3 + random.below(kind.transactions === 1 || kind.moves === 1 ? 1 : 8),
     retryingClients,
     transactions,
     moves: random.stream("moves").chance(kind.moves ?? 0),

@@ -8,6 +8,7 @@ import {
   NETWORK_FAULTS,
   PROCESS_FAULTS,
 } from "./faults/index.ts";
+import type { WorkloadNames } from "./workload/index.ts";
 import { Random } from "./world/index.ts";
 
 /**
@@ -25,6 +26,12 @@ export interface ProfileKind {
   readonly network: "good" | "any" | "bad";
   /** The minimum and maximum time between two faults. Drawn from the seed by default. */
   readonly everyMs?: readonly [number, number];
+  /** The faults last at least this long, regardless of the number of commands sent. */
+  readonly faultsMsMin?: number;
+  /** The optional workloads of every run. They are drawn from the seed by default. */
+  readonly workloads?: WorkloadNames;
+  /** The number of ordinary clients. Drawn from the seed by default. */
+  readonly clients?: number;
   /** The share of runs in which nodes join, leave and fail permanently. These runs use only `WITH_MEMBERS` faults. */
   readonly members?: number;
   /** In runs with membership changes, several operators make changes concurrently. */
@@ -164,6 +171,18 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     parts: 0.2,
     leases: 0.25,
     eagerLeaders: 0.3,
+  },
+  availability: {
+    what: "all untargeted fault kinds, seconds apart and under a light load, so that each one's pause is judged and measured",
+    faults: FAULT_KINDS,
+    share: 0.5,
+    network: "good",
+    leveldb: 0.2,
+    everyMs: [2_000, 8_000],
+    faultsMsMin: 45_000,
+    workloads: ["availability"],
+    clients: 2,
+    tinyLimits: 0,
   },
   parts: {
     what: "writes that travel in parts, with crashes, partitions, snapshots and retries",

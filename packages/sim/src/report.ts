@@ -1,4 +1,5 @@
 import { COVERAGE_PROBES } from "sherd/core/base";
+import { type Pause, pauseTable, SECONDS } from "./availability/index.ts";
 import { describe, type Operation } from "./checkers/index.ts";
 import type { Outcome } from "./jobs.ts";
 import { PROBE_PREFIX, type RunResult } from "./run.ts";
@@ -61,8 +62,10 @@ export class Summary {
   #operations = 0;
   readonly #undecidedSeeds: string[] = [];
   #faults = 0;
+  readonly pauses: Pause[] = [];
 
-  add({ seed, virtualMs, operations, undecided, coverage }: Outcome): void {
+  add({ seed, virtualMs, operations, undecided, coverage, pauses }: Outcome): void {
+    this.pauses.push(...pauses);
     this.seeds += 1;
     this.#virtualMs += virtualMs;
     this.#operations += operations;
@@ -85,6 +88,18 @@ export class Summary {
     return `${this.seeds} seeds, ${hours} virtual hours, ${this.#operations} operations, ${this.#faults} faults in ${minutes} min`;
   }
 
+  #printAvailability(): void {
+    const seconds = this.#coverage.of(SECONDS.probed);
+    if (seconds === 0) return;
+    const share = (what: string): string => `${Math.round((100 * this.#coverage.of(what)) / seconds)} %`;
+    console.log(
+      `\nShards were probed for ${seconds} s in total. Nothing excused a wait of 5 s in ${share(SECONDS.judged)}`,
+    );
+    console.log(`of that time, and a wait of 2 s in ${share(SECONDS.guarded)}.`);
+    if (this.pauses.length > 0)
+      console.log(`The longest pause of a shard after each fault:\n\n${pauseTable(this.pauses)}`);
+  }
+
   print(): void {
     console.log("\nEvent counts:");
     for (const [what, count] of this.#coverage.entries()) console.log(`  ${String(count).padStart(9)}  ${what}`);
@@ -93,6 +108,7 @@ export class Summary {
       `\nCoverage probes reached: ${COVERAGE_PROBES.length - never.length} of ${COVERAGE_PROBES.length}. Not reached:`,
     );
     for (const name of never) console.log(`             ${name}`);
+    this.#printAvailability();
     console.log(`\nsim: ${this.line()}, no violations.`);
     if (this.#undecidedSeeds.length > 0)
       console.log(`UNDECIDED: these seeds have histories too complex to check: ${this.#undecidedSeeds.join(", ")}.`);

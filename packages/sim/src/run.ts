@@ -1,5 +1,6 @@
 import { observeCoverage, setCounterSource } from "sherd/core/base";
 import { packer } from "sherd/core/execution/commands";
+import type { Pause } from "./availability/index.ts";
 import { checkNarrowFields, type Operation } from "./checkers/index.ts";
 import { DRIVERS } from "./drivers.ts";
 import type { FaultStep } from "./faults/index.ts";
@@ -20,6 +21,7 @@ export interface RunResult {
   readonly coverage: Coverage;
   /** The faults that were injected. */
   readonly faults: readonly FaultStep[];
+  readonly pauses: readonly Pause[];
   /** The events that preceded the violation. */
   readonly lastEvents: readonly string[];
   /** The operations around the violation, if it concerns one key. */
@@ -69,7 +71,7 @@ function play(world: World, options: RunOptions): RunResult {
     violation = error;
     trace.event(`violated: ${error.message.slice(0, 200)}`);
   }
-  const findings = general?.findingsOf(violation) ?? { operations, undecided: 0, faults: [], history: [] };
+  const findings = general?.findingsOf(violation) ?? { operations, undecided: 0, faults: [], pauses: [], history: [] };
   const lastEvents = violation === undefined ? [] : trace.last;
   return { seed, hash: trace.hash, violation, virtualMs: world.nowMs, coverage, lastEvents, ...findings };
 }

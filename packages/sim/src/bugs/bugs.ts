@@ -1,6 +1,7 @@
 import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
 import { applyingBugs } from "./applying-bugs.ts";
 import { archiveBugs } from "./archive-bugs.ts";
+import { availabilityBugs } from "./availability-bugs.ts";
 import { blobBugs } from "./blob-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
@@ -478,6 +479,7 @@ export const bugs: readonly Bug[] = [
   ...growthBugs,
   ...leaderReturnBugs,
   ...linkBugs,
+  ...availabilityBugs,
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...cutOffBugs,

@@ -61,6 +61,7 @@ export const INVARIANTS = [
   "a search sees every acknowledged write",
   "a search uses the current definition",
   "a shard's result is that of a naive search",
+  "a shard serves within 5 s once it has a working quorum",
   "a shard with a healthy quorum serves in bounded time",
   "a shrinking group gives up its failed replicas",
   "a skipped command has no effect",

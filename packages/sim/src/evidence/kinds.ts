@@ -20,12 +20,18 @@ const FAILS_ITS_PLACE = {
   "link slow": true,
   "link lossy": true,
   "connection broken": true,
+  /** A fault has left a connection that delivers nothing, and its node has not closed it yet. */
+  "connection stalled": true,
   "message lost": false,
   // A replica
   "replica stopped": true,
   "replica vote-only": true,
   "receiving a snapshot": true,
+  "needs a snapshot": true,
+  /** It still stores and votes. But a group cannot serve if all its working voters lag. */
+  "lags in applying": false,
   // A group
+  "leader busy": true,
   "group's messages lost": true,
   // No faults, but what `excuses/` needs to know besides them. First, of a replica
   leading: false,

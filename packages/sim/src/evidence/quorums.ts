@@ -5,17 +5,18 @@ export type Voters = readonly (readonly string[])[];
 
 /**
  * Whether a majority of each list of voters has no failed place: not on these hosts, not on their replicas, and not on
- * any link among them and the client's host.
+ * any link among them and the client's host. One of these replicas must not lag, so that it can lead.
  */
 export function hasConnectedQuorum(
   group: number,
   voters: Voters,
-  failed: readonly Place[],
+  { failed, lagging }: { readonly failed: readonly Place[]; readonly lagging: readonly Place[] },
   client: string | undefined,
 ): boolean {
   const places = failed.filter((place) => concerns(place, group));
   if (places.some(({ host }) => host === undefined)) return false;
   const hasFailed = (host: string): boolean => places.some((place) => place.host === host && place.to === undefined);
+  const keepsUp = (host: string): boolean => !lagging.some((place) => place.host === host && place.group === group);
   const areLinked = (one: string, other: string): boolean =>
     !places.some(({ host, to }) => (host === one && to === other) || (host === other && to === one));
   // The client's node forwards the request if its own replica has failed.
@@ -26,7 +27,7 @@ export function hasConnectedQuorum(
     const hosts = [...chosen, ...candidates];
     if (voters.some((list) => 2 * list.filter((host) => hosts.includes(host)).length <= list.length)) return false;
     const [next, ...rest] = candidates;
-    if (next === undefined) return true;
+    if (next === undefined) return chosen.some(keepsUp);
     const linked = rest.filter((host) => areLinked(next, host));
     return canComplete([...chosen, next], linked) || canComplete(chosen, rest);
   };

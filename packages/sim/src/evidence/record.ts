@@ -97,17 +97,19 @@ export class FaultRecord {
 
   /**
    * Returns the causes that could have kept the group from serving at all. There are none if one quorum, the client's
-   * host and the links between them worked throughout the period, whatever happened to the other voters.
+   * host and the links between them worked throughout the period, and one of that quorum kept up with applying.
    */
   causesOfOutage(service: Service): readonly Cause[] {
-    const failures = this.causesOf(service).filter(({ kind }) => failsItsPlace(kind));
-    const places = failures.map(({ place }) => place);
+    const causes = this.causesOf(service);
+    const failures = causes.filter(({ kind }) => failsItsPlace(kind));
+    const lags = causes.filter(({ kind }) => kind === "lags in applying");
+    const places = { failed: failures.map(({ place }) => place), lagging: lags.map(({ place }) => place) };
     const groups = service.group === undefined ? [...this.#memberships.keys()] : [service.group];
     const hadQuorum = (group: number): boolean => {
       const memberships = this.#votersDuring(group, service);
       return memberships.length > 0 && hasConnectedQuorum(group, memberships.flat(), places, service.host);
     };
-    return groups.length > 0 && groups.every(hadQuorum) ? [] : failures;
+    return groups.length > 0 && groups.every(hadQuorum) ? [] : [...failures, ...lags];
   }
 
   #votersDuring(group: number, period: Period): Voters[] {

@@ -21,6 +21,10 @@ function changeDetector(): (owner: object, count: number) => boolean {
   };
 }
 
+/** A new node waits for its peers before it starts its replicas, and a joining one for its first map. */
+const hasJoined = (node: SimHost["node"]): boolean =>
+  node?.components.bootstrapBarrier.isOpen === true && node.map.nodes.has(node.id);
+
 /** The state of a host's process, disk and clocks. */
 export function hostSource(world: World, simHost: SimHost): Source {
   const place = { host: simHost.name };
@@ -29,7 +33,7 @@ export function hostSource(world: World, simHost: SimHost): Source {
     const { process, node, disk, clocks } = simHost;
     const isNew = hasStarted(simHost, simHost.starts);
     if (process === undefined || isNew) report("down", place);
-    if (process !== undefined && (node === undefined || isNew)) report("starting", place);
+    if (process !== undefined && (isNew || !hasJoined(node))) report("starting", place);
     if (process?.paused === true) report("paused", place);
     if (disk.isHung) report("disk hung", place);
     const isEngineDelayed = process !== undefined && hasDelayed(process, process.delayedEngineRequests);
@@ -42,15 +46,7 @@ export function hostSource(world: World, simHost: SimHost): Source {
     const drift = clocks.steadyRate - 1;
     if (Math.abs(drift) > DRIFT_MAX) report("clock drifting", place);
     if (Math.abs(clocks.wallOffsetMs + world.nowMs * drift) > CLOCK_ERROR_MS_MAX) report("clock wrong", place);
-    reportReplicas(simHost, report);
   };
-}
-
-function reportReplicas({ name: host, node }: SimHost, report: Report): void {
-  for (const { group, stopped, serves, transfers } of node?.replicas() ?? []) {
-    if (!serves) report(stopped === undefined ? "replica vote-only" : "replica stopped", { host, group });
-    if (transfers.isReceiving || transfers.installing) report("receiving a snapshot", { host, group });
-  }
 }
 
 /** The state of a network's links. `names` has all its hosts. */
@@ -63,6 +59,7 @@ export function networkSource(network: SimNetwork, names: ReadonlyMap<NodeId, st
       if (link.blocked || network.filtersDials(link)) report("link cut", place);
       if (link.isSlow) report("link slow", place);
       if (link.packetLoss > 0 || Number.isFinite(link.packetBytesMax)) report("link lossy", place);
+      if (link.stalledConnections.size > 0) report("connection stalled", place);
       if (hasBroken(link, link.brokenConnections)) report("connection broken", place);
       if (hasLost(link, link.lostMessages)) report("message lost", place);
     }

@@ -20,6 +20,8 @@ export interface FaultsOptions {
   readonly untilMs: number;
   /** If set, only the steps with these ordinals are injected. Omitting a step does not change the others. */
   readonly only?: ReadonlySet<number> | undefined;
+  /** A step is skipped if this returns true at its time. */
+  readonly mustSkip?: () => boolean;
 }
 
 /** Injects the faults of a schedule until it is stopped, and then heals the cluster. */
@@ -94,6 +96,10 @@ export class Faults {
     if (this.#stopped) return;
     const { ordinal, kind, parameters } = step;
     const { world } = this.#options;
+    if (this.#options.mustSkip?.() === true) {
+      world.coverage.count("skipped a fault while a write waited without an excuse");
+      return;
+    }
     world.trace.event(`fault ${ordinal}: ${kind} ${JSON.stringify(parameters)}`);
     const broken = FAULTS[kind]?.inject(this.#context, parameters, streamOf(this.#random, ordinal, "effect"));
     if (broken === false) {

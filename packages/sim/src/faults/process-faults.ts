@@ -100,6 +100,7 @@ export function beginLongCommand({ process, node }: SimHost): void {
   process?.run(() => {
     node?.meter.step(LONG_WORK_BYTES);
     node?.meter.step(LONG_WORK_BYTES);
+    process.isBusy = true;
   });
   process?.pause();
 }

@@ -1,5 +1,6 @@
 import { LEVEL_NEWEST } from "sherd/core/base";
 import { ArchiveWorkload } from "../archive/index.ts";
+import { AvailabilityCheck, type Pause } from "../availability/index.ts";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster } from "../cluster.ts";
 import { EvictionWorkload } from "../eviction/index.ts";
@@ -7,7 +8,7 @@ import { type FaultStep, Faults } from "../faults/index.ts";
 import { LeaseOperator } from "../lease-operator.ts";
 import { Members } from "../members.ts";
 import { drawProfile, type Profile } from "../profile.ts";
-import type { ProfileKind } from "../profiles.ts";
+import { PROFILES, type ProfileKind } from "../profiles.ts";
 import { Proxies } from "../proxy/index.ts";
 import { PubSubWorkload } from "../pubsub/index.ts";
 import { Recovery } from "../recovery.ts";
@@ -48,6 +49,7 @@ interface Findings {
   readonly operations: number;
   readonly undecided: number;
   readonly faults: readonly FaultStep[];
+  readonly pauses: readonly Pause[];
   readonly history: readonly Operation[];
 }
 
@@ -62,8 +64,11 @@ export class GeneralRun {
   readonly #resharding: Resharding | undefined;
   readonly #leases: LeaseOperator | undefined;
   readonly #proxies: Proxies | undefined;
+  readonly #availability: AvailabilityCheck | undefined;
+  #faultsEndMs = 0;
 
-  constructor(world: World, options: RunOptions) {
+  constructor(world: World, given: RunOptions) {
+    const options = { ...given, workloads: given.workloads ?? PROFILES[given.profile ?? "default"]?.workloads };
     const profile = drawProfile(world.random.stream("profile"), options.profile, {
       ...changesFor(options),
       ...options.profileChanges,
@@ -115,8 +120,20 @@ export class GeneralRun {
       this.#resharding = new Resharding(world, cluster.handovers, intactHosts, this.#workloads[0]?.favouriteSlot);
     if (level < LEVEL_NEWEST) this.#upgrade = new RollingUpgrade(world, hosts, !profile.isFaultFree, level);
     if (profile.leases) this.#leases = new LeaseOperator(world, hosts);
+    if (options.workloads?.includes("availability") !== false)
+      this.#availability = new AvailabilityCheck(cluster, intactHosts);
+    const mustSkip = (): boolean => this.#availability?.isSuspect === true;
     const { network } = cluster;
-    this.#faults = new Faults({ world, hosts, network, map: plan, plan: profile.faults, untilMs: FAULTS_MS_MAX, only });
+    this.#faults = new Faults({
+      world,
+      hosts,
+      network,
+      map: plan,
+      plan: profile.faults,
+      untilMs: FAULTS_MS_MAX,
+      only,
+      mustSkip,
+    });
 
     const { commands, archive, standby, eviction, pubsub, search, leases, sizes } = profile;
     const parts = {
@@ -149,6 +166,7 @@ export class GeneralRun {
       this.#injectFaults();
       const mustRecover = !this.#faults.budget.budgetExceeded;
       if (mustRecover) this.#recover();
+      else this.#availability?.stop();
       for (const workload of this.#workloads) workload.check();
       // Engine images are checked at a crash, so this also checks the nodes that have never crashed.
       if (mustRecover) for (const host of this.#stage.hosts) host.process?.crash("power");
@@ -162,6 +180,7 @@ export class GeneralRun {
       operations: this.#stage.cluster.recorder.operations,
       undecided: this.#commands?.undecided ?? 0,
       faults: this.#faults.injected,
+      pauses: this.#availability?.pausesOf(this.#faults.injected, this.#faultsEndMs) ?? [],
       history: (violation && this.#commands?.historyOf(violation)) ?? [],
     };
   }
@@ -171,10 +190,12 @@ export class GeneralRun {
     const operators = [this.#upgrade, this.#members, this.#leases, this.#proxies];
     cluster.start();
     this.#faults.start();
+    this.#availability?.start();
     for (const operator of operators) operator?.start();
     this.#resharding?.start(profile.archive || profile.eviction ? ARCHIVED_MOVE_EVERY_MS : undefined);
     for (const workload of this.#workloads) workload.start();
     world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
+    this.#availability?.awaitVerdict();
     for (const operator of operators) operator?.end();
     this.#faults.stop();
     const endMs = world.nowMs + AFTER_FAULTS_MS;
@@ -183,6 +204,7 @@ export class GeneralRun {
     this.#resharding?.end();
     for (const workload of this.#workloads) workload.stop();
     world.run(endMs);
+    this.#faultsEndMs = endMs;
   }
 
   get #hasDoneEnough(): boolean {
@@ -197,9 +219,12 @@ export class GeneralRun {
     if (profile.hasLastingFault)
       this.#faults.whileOneNodeFails(intactHosts(), (others) => {
         recovery.awaitWrites(others);
+        this.#availability?.awaitVerdict();
         this.#proxies?.awaitWrites();
       });
     recovery.awaitService();
+    this.#availability?.awaitWrites();
+    this.#availability?.stop();
     this.#proxies?.awaitWrites();
     this.#proxies?.awaitReplies();
     this.#proxies?.detach();

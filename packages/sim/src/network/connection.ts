@@ -113,6 +113,7 @@ export class SimConnection implements Connection {
   dropPackets(): void {
     this.#broken = true;
     this.#finished = true;
+    this.#stall();
   }
 
   /** The host vanishes silently. Data in flight may arrive, but the end of the stream never does. */
@@ -139,6 +140,11 @@ export class SimConnection implements Connection {
   #leave(): void {
     this.closed = true;
     this.endpoint.connections.delete(this);
+    this.link.stalledConnections.delete(this);
+  }
+
+  #stall(): void {
+    if (!this.closed) this.link.stalledConnections.add(this);
   }
 
   #finish(): void {
@@ -168,6 +174,7 @@ export class SimConnection implements Connection {
     this.#heldUntilMs = Math.max(this.#heldUntilMs, nowMs + waitMs);
     if (this.#heldUntilMs === nowMs) this.#carry(bytes);
     else if (Number.isFinite(this.#heldUntilMs)) this.#world.after(this.#heldUntilMs - nowMs, () => this.#carry(bytes));
+    else this.#stall();
   }
 
   #carry(bytes: number): void {

@@ -12,6 +12,8 @@ export class Link {
   /** How many connections and whole messages faults have destroyed. */
   brokenConnections = 0;
   lostMessages = 0;
+  /** The open connections whose data will never arrive. */
+  readonly stalledConnections: Set<object> = new Set();
   readonly #world: World;
   readonly #random: Random;
   readonly #latencyMs: readonly [number, number];

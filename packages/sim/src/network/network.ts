@@ -132,6 +132,7 @@ export class SimNetwork {
         if (end.link !== this.#link(from, to) || !end.hasDialed) continue;
         end.dropPackets();
         end.other?.dropPackets();
+        this.#disturb(to, from);
       }
     }
   }

@@ -31,6 +31,8 @@ export class SimProcess {
   /** A fault hook. An engine request is delayed for as long as it returns true. */
   delaysEngine: ((request: EngineRequest) => boolean) | undefined;
   delayedEngineRequests = 0;
+  /** The present pause stands for a long command, which the node has announced to its peers. */
+  isBusy = false;
   readonly #world: World;
   readonly #host: ProcessHost;
   #alive = true;
@@ -103,6 +105,7 @@ export class SimProcess {
   resume(): void {
     const deferred = this.#deferred ?? [];
     this.#deferred = undefined;
+    this.isBusy = false;
     for (const body of deferred) this.run(body);
   }
 

@@ -20,10 +20,8 @@ export function stateSource(simHost: SimHost): Source {
     for (const { group, leads, term, stateMachine } of node.replicas()) {
       if (stateMachine.level < LEVEL_NEWEST) report("level not raised", { host });
       if (!leads) continue;
-      report("leading", { host, group });
       if (termsLed.get(group) !== term) report("elected", { host, group });
       termsLed.set(group, term);
-      if (stateMachine.lockingBatch) report("keys locked", { host, group });
     }
   };
 }

@@ -1,5 +1,7 @@
 /** The optional parts of a general run. A run either lists those that it has, or draws each from its seed. */
 export type WorkloadName =
+  // The probe of every shard. Only a run that lists its workloads can be without it.
+  | "availability"
   // Clients on single slots
   | "atomic-reads"
   | "caches"

@@ -37,7 +37,7 @@
  */
 export { DirectProbe } from "./direct-probe.ts";
 export { JoinClient } from "./join-client.ts";
-export { Link } from "./link.ts";
+export { Backoff, Link } from "./link.ts";
 export { PEERS_FILE } from "./peer-registry.ts";
 export { openPeers } from "./peers.ts";
 export { RouteTable } from "./route-table.ts";

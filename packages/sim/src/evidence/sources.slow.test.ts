@@ -1,5 +1,6 @@
 import { groupId } from "sherd/core/base";
 import { expect, test } from "vitest";
+import { beginLongCommand } from "../faults/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { Scenario } from "../testing/scenario.ts";
 import { keyOf } from "./record.ts";
@@ -10,6 +11,8 @@ const STRIKES: Readonly<Record<string, Strike>> = {
   "down (n1)": (_, { process }) => process?.crash("power"),
   "starting (n1)": (_, host) => [host.process?.crash("process"), host.start()],
   "paused (n1)": (_, { process }) => process?.pause(),
+  "leader busy (group 1)": (run) => beginLongCommand(run.leader()),
+  "connection stalled (n1 to n2)": ({ cluster }, one, other) => cluster.network.filterDials(one.info.id, other.info.id),
   "disk hung (n1)": (_, { disk }) => disk.hang(),
   "disk slow (n1)": (_, { disk }) => disk.operations.delays.set("store read", () => 50),
   "disk full (n1)": (_, { disk }) => Object.assign(disk, { capacityBytes: disk.usedBytes() + 2 ** 24 }),
@@ -25,8 +28,10 @@ test.each(Object.entries(STRIKES))("the record finds %s by itself", (expected, s
   const run = new Scenario(1n);
   const { world, cluster, hosts } = run;
   run.runFor(100);
-  const period = { fromMs: world.nowMs, untilMs: Number.POSITIVE_INFINITY };
-  const found = (): string[] => cluster.evidence.during(period).map(({ kind, place }) => keyOf(kind, place));
+  const found = (): string[] =>
+    cluster.evidence
+      .during({ fromMs: world.nowMs, untilMs: world.nowMs })
+      .flatMap(({ kind, place }) => (kind === "leading" ? [] : keyOf(kind, place)));
   expect(found()).toEqual([]);
   strike(run, hosts[0] as SimHost, hosts[1] as SimHost);
   expect(found()).toContain(expected);
@@ -35,6 +40,29 @@ test.each(Object.entries(STRIKES))("the record finds %s by itself", (expected, s
   cluster.network.heal();
   for (const host of hosts) host.heal();
   for (const host of hosts) if (!host.alive) host.start();
-  run.runFor(2_000);
-  expect(cluster.evidence.during({ ...period, fromMs: world.nowMs })).toEqual([]);
+  run.runFor(7_000);
+  expect(found()).toEqual([]);
+});
+
+test("a replica lags once it is a second behind, but not while it is stuck", () => {
+  const run = new Scenario(1n);
+  const follower = run.others(run.leader())[0] as SimHost;
+  const lags = (): boolean =>
+    run.cluster.evidence
+      .during({ fromMs: run.world.nowMs, untilMs: run.world.nowMs })
+      .some(({ kind, place }) => kind === "lags in applying" && place.host === follower.name);
+  const writeFor = (ms: number): void => {
+    for (let left = ms; left > 0; left -= 50) {
+      run.send(run.leader(), "set", "key");
+      run.runFor(50);
+    }
+  };
+  follower.slowApplying.entryMs = 200;
+  writeFor(800);
+  expect(lags()).toBe(false);
+  writeFor(3_000);
+  expect(lags()).toBe(true);
+  follower.slowApplying.entryMs = 60_000;
+  writeFor(3_000);
+  expect(lags()).toBe(false);
 });

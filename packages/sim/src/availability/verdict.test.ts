@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { type CauseKind, FaultRecord, type Place } from "../evidence/index.ts";
+import { excusesOf } from "./verdict.ts";
+
+/** By default, a cause lasts from just before the wait. */
+type Entry = readonly [kind: CauseKind, place: Place, fromMs?: number, untilMs?: number];
+
+const WAIT = { group: 1, host: "a", fromMs: 20_000, untilMs: 25_000 };
+
+const replica = (kind: CauseKind, host: string, group = 1): Entry => [kind, { host, group }];
+const link = (kind: CauseKind, host: string, to: string, fromMs?: number): Entry => [
+  kind,
+  { host, to },
+  fromMs ?? 19_000,
+];
+const LOCKED = replica("keys locked", "c");
+const OTHER_GROUP_DOWN: readonly Entry[] = [
+  ["down", { host: "d" }],
+  ["down", { host: "e" }],
+];
+
+test.each<[string, boolean, readonly Entry[]]>([
+  ["nothing", false, []],
+  ["the leader is down", false, [["down", { host: "c" }]]],
+  ["the leader's disk hangs", false, [["disk hung", { host: "c" }]]],
+  ["the leader's disk is full", false, [["disk full", { host: "c" }]]],
+  ["the leader is isolated", false, [link("link cut", "c", "a"), link("link cut", "c", "b")]],
+  ["the leader lags", false, [replica("lags in applying", "c")]],
+  ["the leader is busy", true, [["leader busy", { group: 1 }]]],
+  ["another leader is busy", false, [["leader busy", { group: 2 }]]],
+  ["the client's node starts", true, [["starting", { host: "a" }, 19_000, 20_001]]],
+  ["the client's node has started", false, [["starting", { host: "a" }, 19_000, 19_999]]],
+  ["the quorum needs a snapshot", true, [["down", { host: "c" }], replica("needs a snapshot", "b")]],
+  ["the quorum has a stopped replica", true, [["down", { host: "c" }], replica("replica stopped", "b")]],
+  ["one voter of the quorum lags", false, [["down", { host: "c" }], replica("lags in applying", "b")]],
+  [
+    "all voters of the quorum lag",
+    true,
+    [["down", { host: "c" }], replica("lags in applying", "a"), replica("lags in applying", "b")],
+  ],
+  ["the link to the leader is slow", true, [link("link slow", "c", "a", 0)]],
+  ["the link to a follower is slow", false, [link("link slow", "b", "a")]],
+  ["the link to the leader has just been cut", true, [link("link cut", "a", "c")]],
+  ["the link to the leader was cut long ago", false, [link("link cut", "a", "c", 14_000)]],
+  ["messages are lost", false, [link("message lost", "a", "c")]],
+  ["keys are locked", false, [LOCKED]],
+  ["another group has no quorum", false, OTHER_GROUP_DOWN],
+  ["keys are locked, and another group has no quorum", true, [LOCKED, ...OTHER_GROUP_DOWN]],
+  ["keys are locked, and a link between leaders is slow", true, [LOCKED, link("link slow", "d", "c")]],
+  ["keys are locked, and messages are lost", true, [LOCKED, link("message lost", "d", "c")]],
+  ["another group is locked and has no quorum", false, [replica("keys locked", "d", 2), ...OTHER_GROUP_DOWN]],
+])("%s: excused is %s", (_, isExcused, entries) => {
+  const record = new FaultRecord();
+  record.setVoters(1, [["a", "b", "c"]], 0);
+  record.setVoters(2, [["c", "d", "e"]], 0);
+  record.add("leading", { host: "c", group: 1 }, 0);
+  record.add("leading", { host: "d", group: 2 }, 0);
+  for (const [kind, place, fromMs = 19_000, untilMs] of entries) record.add(kind, place, fromMs, untilMs);
+  expect(excusesOf(record, WAIT).length > 0).toBe(isExcused);
+});

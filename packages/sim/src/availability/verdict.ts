@@ -1,0 +1,67 @@
+import { type Cause, type FaultRecord, failsItsPlace, type Period } from "../evidence/index.ts";
+
+export const SERVES = "a shard serves within 5 s once it has a working quorum";
+export const WAIT_MS_MAX = 5_000;
+/** A wait without an excuse is suspect after this time, which a failover stays below. */
+export const SUSPECT_MS = 2_000;
+/** A node takes a silent link for dead after this time, and only then dials through a relay. */
+const LINK_TIMEOUT_MS = 5_000;
+
+/** The counters of the seconds for which shards were probed, and of those in which a wait would have had no excuse. */
+export const SECONDS = {
+  probed: "availability: seconds probed",
+  guarded: "availability: seconds without an excuse for 2 s",
+  judged: "availability: seconds without an excuse for 5 s",
+} as const;
+
+/** A period in which a write to the group through the host was not served. */
+export interface Wait extends Period {
+  readonly host: string;
+  readonly group: number;
+}
+
+/** Returns the causes that excuse the wait. If there are none, the write should have been served. */
+export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
+  const outage = record.causesOfOutage(wait);
+  if (outage.length > 0) return outage;
+  const { fromMs, untilMs } = wait;
+  const causes = record.during(wait);
+  const leaders = causes.filter(({ kind }) => kind === "leading");
+  const own = leaders.filter(({ place }) => place.group === wait.group);
+  const links = faultyLinksTo(record, own, [wait.host], wait);
+  const locks = causes.filter(({ kind, place }) => kind === "keys locked" && place.group === wait.group);
+  if (links.length > 0 || locks.length === 0) return links;
+  // A lock lasts until the coordinator and the batch's other shards have done their parts.
+  const hosts = leaders.flatMap(({ place }) => place.host ?? []);
+  const elsewhere = [
+    ...record.causesOfOutage({ fromMs, untilMs }),
+    ...faultyLinksTo(record, leaders, hosts, wait),
+    ...causes.filter(({ kind }) => kind === "message lost"),
+  ];
+  return elsewhere.length === 0 ? [] : [...locks, ...elsewhere];
+}
+
+/**
+ * Returns the faults of the links between the hosts and those leaders that have a working quorum. Nothing replaces such
+ * a leader, so requests have to take that link.
+ */
+function faultyLinksTo(
+  record: FaultRecord,
+  leaders: readonly Cause[],
+  hosts: readonly string[],
+  { fromMs, untilMs }: Period,
+): Cause[] {
+  const faults = record
+    .during({ fromMs, untilMs })
+    .filter(({ kind, place }) => place.to !== undefined && failsItsPlace(kind))
+    .filter((cause) => cause.kind !== "link cut" || cause.fromMs + LINK_TIMEOUT_MS >= fromMs);
+  return leaders.flatMap((leading) => {
+    const { host: leader, group } = leading.place;
+    const joins = (one = "", other = ""): boolean => one === leader && hosts.includes(other);
+    return faults.filter(({ place: { host, to }, ...fault }) => {
+      const atMs = Math.max(fromMs, fault.fromMs, leading.fromMs);
+      if (atMs > Math.min(fault.untilMs, leading.untilMs) || !(joins(host, to) || joins(to, host))) return false;
+      return record.causesOfOutage({ fromMs: atMs, untilMs: atMs, group, host: leader }).length === 0;
+    });
+  });
+}

@@ -1,0 +1,48 @@
+import type { Replica } from "sherd/core/replication/replica";
+import type { SimHost } from "../node/index.ts";
+import type { World } from "../world/index.ts";
+import type { Source } from "./observer.ts";
+
+/** A replica lags if it has not applied what it knew to be committed this long ago. */
+const LAG_MS = 1_000;
+/** A replica that applies nothing for this long is stuck, which is no excuse. */
+const STUCK_MS = 2_000;
+
+interface Progress {
+  /** The commit index at `committedMs`. */
+  committed: number;
+  committedMs: number;
+  applied: number;
+  appliedMs: number;
+}
+
+/** The state of the replicas. It uses their log positions, and not the node's own estimates, which are under test. */
+export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
+  const progresses = new WeakMap<Replica, Progress>();
+  const lags = (replica: Replica): boolean => {
+    const [{ nowMs }, { applied, committed }] = [world, replica];
+    const progress = progresses.get(replica) ?? { committed, committedMs: nowMs, applied, appliedMs: nowMs };
+    progresses.set(replica, progress);
+    if (applied !== progress.applied) Object.assign(progress, { applied, appliedMs: nowMs });
+    if (applied >= progress.committed) Object.assign(progress, { committed, committedMs: nowMs });
+    return nowMs - progress.committedMs > LAG_MS && nowMs - progress.appliedMs < STUCK_MS;
+  };
+  const needsSnapshot = ({ group, lastIndex }: Replica): boolean =>
+    hosts.some(({ node }) => node?.replicaOf(group)?.leads === true && node.log.first(group) > lastIndex + 1);
+  return (report) => {
+    for (const { name: host, node, process } of hosts) {
+      for (const replica of node?.replicas() ?? []) {
+        const { group, stopped, serves, transfers } = replica;
+        if (!serves) report(stopped === undefined ? "replica vote-only" : "replica stopped", { host, group });
+        if (stopped !== undefined) continue;
+        if (transfers.isReceiving || transfers.installing) report("receiving a snapshot", { host, group });
+        else if (needsSnapshot(replica)) report("needs a snapshot", { host, group });
+        if (lags(replica)) report("lags in applying", { host, group });
+        if (!replica.leads) continue;
+        report("leading", { host, group });
+        if (replica.stateMachine.lockingBatch !== undefined) report("keys locked", { host, group });
+        if (process?.isBusy === true) report("leader busy", { group });
+      }
+    }
+  };
+}
