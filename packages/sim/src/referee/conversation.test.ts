@@ -36,6 +36,13 @@ test("an error needs its evidence in the shard of its key, unless its pipeline n
   expect(() => referee.require(fail("CLUSTERDOWN no leader"))).not.toThrow();
 });
 
+test("an error has its evidence while all nodes are down", () => {
+  const { harness, referee, send, fail } = setUp();
+  send("dbsize");
+  for (const { process } of harness.hosts) process?.crash("power");
+  expect(referee.verdictOn(fail("CLUSTERDOWN no node serves")).isAllowed).toBe(true);
+});
+
 test("a session's stored error counts from the first attempt, and a retryable one from the last", () => {
   const { harness, send, fail } = setUp();
   const once = "sherd.once 1 5 5 set b 1";

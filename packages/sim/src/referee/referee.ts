@@ -87,15 +87,16 @@ export class Referee {
 
   /**
    * The groups that requests on these slots have needed. Without slots, or if a cross-shard batch has locked keys of their
-   * shards, that may be any group.
+   * shards, that may be any group. Returns undefined if no node runs that could name them.
    */
-  groupsFor(slots: readonly Slot[] | undefined, period: Period): number[] {
+  groupsFor(slots: readonly Slot[] | undefined, period: Period): number[] | undefined {
     const owners = slots?.flatMap((slot) => this.#ownersOf(slot, period)) ?? [];
     const isLocked = this.#record
       .during(period)
       .some(({ kind, place }) => kind === "keys locked" && owners.includes(place.group as number));
+    if (slots !== undefined && !isLocked) return [...new Set(owners)];
     const placements = this.#hosts.flatMap(({ node }) => (node === undefined ? [] : placementsOf(node.map)));
-    return [...new Set(slots === undefined || isLocked ? placements.map(({ group }) => group) : owners)];
+    return placements.length === 0 ? undefined : [...new Set(placements.map(({ group }) => group))];
   }
 
   /** Returns the incident of an EXEC that has aborted at the moment `until`, although this watched key is unchanged. */
