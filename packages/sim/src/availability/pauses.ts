@@ -37,7 +37,7 @@ export function pausesOf(
     const [longest] = own.sort((one, other) => lengthOf(other) - lengthOf(one));
     if (longest === undefined) return [];
     const name = atMs - longest.fromMs > ORDINARY_GAP_MS_MAX ? DURING_PAUSE : kind;
-    return { kind: name, ms: lengthOf(longest), hadQuorum: record.causesOfOutage(longest).length === 0 };
+    return { kind: name, ms: lengthOf(longest), hadQuorum: record.hadQuorum(longest) };
   });
 }
 

@@ -26,6 +26,12 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
   if (outage.length > 0) return outage;
   const { fromMs, untilMs } = wait;
   const causes = record.during(wait);
+  const overloads = causes.filter(({ kind }) => kind === "leader overloaded");
+  const delays = [
+    ...overloads,
+    ...causes.filter(({ kind, place }) => kind === "former leader lags" && place.host === wait.host),
+  ].filter(({ place }) => place.group === wait.group);
+  if (delays.length > 0) return delays;
   const leaders = causes.filter(({ kind }) => kind === "leading");
   const own = leaders.filter(({ place }) => place.group === wait.group);
   const links = faultyLinksTo(record, own, [wait.host], wait);
@@ -36,14 +42,15 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
   const elsewhere = [
     ...record.causesOfOutage({ fromMs, untilMs }),
     ...faultyLinksTo(record, leaders, hosts, wait),
+    ...overloads,
     ...causes.filter(({ kind }) => kind === "message lost"),
   ];
   return elsewhere.length === 0 ? [] : [...locks, ...elsewhere];
 }
 
 /**
- * Returns the faults of the links between the hosts and those leaders that have a working quorum. Nothing replaces such
- * a leader, so requests have to take that link.
+ * Returns the faults of the links between the hosts and the leaders. A leader can keep its quorum over slow and lossy
+ * links, and requests then have to take them. A cut link counts only if the leader has a working quorum without it.
  */
 function faultyLinksTo(
   record: FaultRecord,
@@ -61,6 +68,7 @@ function faultyLinksTo(
     return faults.filter(({ place: { host, to }, ...fault }) => {
       const atMs = Math.max(fromMs, fault.fromMs, leading.fromMs);
       if (atMs > Math.min(fault.untilMs, leading.untilMs) || !(joins(host, to) || joins(to, host))) return false;
+      if (fault.kind !== "link cut") return true;
       return record.causesOfOutage({ fromMs: atMs, untilMs: atMs, group, host: leader }).length === 0;
     });
   });

@@ -100,16 +100,27 @@ export class FaultRecord {
    * host and the links between them worked throughout the period, and one of that quorum kept up with applying.
    */
   causesOfOutage(service: Service): readonly Cause[] {
-    const causes = this.causesOf(service);
-    const failures = causes.filter(({ kind }) => failsItsPlace(kind));
-    const lags = causes.filter(({ kind }) => kind === "lags in applying");
-    const places = { failed: failures.map(({ place }) => place), lagging: lags.map(({ place }) => place) };
+    const causes = this.causesOf(service).filter(({ kind }) => failsItsPlace(kind) || kind === "lags in applying");
+    return this.#leaveQuorum(causes, service) ? [] : causes;
+  }
+
+  /** Whether a quorum's hosts, replicas and links worked throughout the period, however busy they were. */
+  hadQuorum(service: Service): boolean {
+    const failures = this.causesOf(service).filter(({ kind }) => failsItsPlace(kind) && kind !== "leader busy");
+    return this.#leaveQuorum(failures, service);
+  }
+
+  #leaveQuorum(causes: readonly Cause[], service: Service): boolean {
+    const places = {
+      failed: causes.filter(({ kind }) => failsItsPlace(kind)).map(({ place }) => place),
+      lagging: causes.filter(({ kind }) => kind === "lags in applying").map(({ place }) => place),
+    };
     const groups = service.group === undefined ? [...this.#memberships.keys()] : [service.group];
-    const hadQuorum = (group: number): boolean => {
+    const hasQuorum = (group: number): boolean => {
       const memberships = this.#votersDuring(group, service);
       return memberships.length > 0 && hasConnectedQuorum(group, memberships.flat(), places, service.host);
     };
-    return groups.length > 0 && groups.every(hadQuorum) ? [] : [...failures, ...lags];
+    return groups.length > 0 && groups.every(hasQuorum);
   }
 
   #votersDuring(group: number, period: Period): Voters[] {

@@ -30,15 +30,21 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
   const needsSnapshot = ({ group, lastIndex }: Replica): boolean =>
     hosts.some(({ node }) => node?.replicaOf(group)?.leads === true && node.log.first(group) > lastIndex + 1);
   return (report) => {
-    for (const { name: host, node, process } of hosts) {
+    for (const { name: host, node, process, slowApplying } of hosts) {
       for (const replica of node?.replicas() ?? []) {
         const { group, stopped, serves, transfers } = replica;
         if (!serves) report(stopped === undefined ? "replica vote-only" : "replica stopped", { host, group });
         if (stopped !== undefined) continue;
         if (transfers.isReceiving || transfers.installing) report("receiving a snapshot", { host, group });
         else if (needsSnapshot(replica)) report("needs a snapshot", { host, group });
-        if (lags(replica)) report("lags in applying", { host, group });
-        if (!replica.leads) continue;
+        const isLagging = lags(replica);
+        const isSlow = isLagging || slowApplying.entryMs > 0;
+        if (isLagging) report("lags in applying", { host, group });
+        if (!replica.leads) {
+          if (isSlow && replica.requests.hasWritesInDoubt) report("former leader lags", { host, group });
+          continue;
+        }
+        if (isSlow && replica.stateMachine.applied.term === replica.term) report("leader overloaded", { host, group });
         report("leading", { host, group });
         if (replica.stateMachine.lockingBatch !== undefined) report("keys locked", { host, group });
         if (process?.isBusy === true) report("leader busy", { group });
