@@ -10,7 +10,8 @@ export const errorCatalogue = {
     "The data directory belongs to another cluster. Start with that cluster's file, or with an empty directory.",
   SHERD_DATA_OTHER_NODE:
     "The data directory belongs to another node. Start with that node's name, or with an empty directory.",
-  SHERD_DATA_FORMAT: "This version cannot read the format of the data. Start the version of sherd that wrote it.",
+  SHERD_DATA_FORMAT:
+    "This version cannot read the format of the data. Start the version of sherd that wrote it. If that is this version, the file is corrupt (docs/guide/runbook.md, Data is corrupt).",
   SHERD_DATA_EMPTIED:
     "This is not the data directory with which the node ran before. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). To bootstrap the whole cluster again, empty the directories of all nodes.",
   SHERD_DATA_OLDER_COPY:

@@ -52,7 +52,7 @@ function frame(kind: FrameKind, write: (writer: ZeroCopyWriter) => void, zeroCop
 
 const GOLDEN: Readonly<Record<string, Uint8Array>> = {
   "segment-header": encodeSegmentHeader(SEGMENT),
-  position: encodePosition(2 ** 33 + 5).subarray(0, 32),
+  position: encodePosition({ frame: 2 ** 33 + 5, bootCounter: 7 }).subarray(0, 32),
   append: frame(FrameKind.records, (writer) => {
     const previous = { index: 300, term: 3 };
     writeRecordHeader(writer, RecordKind.append, groupId(9), hardState(4, 77, 299), previous, ENTRIES.length);

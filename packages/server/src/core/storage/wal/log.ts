@@ -113,10 +113,10 @@ class WriteAheadLog implements Log {
   constructor(env: Env, disk: Disk, options: LogOptions, handler: LogHandler, ready: () => void) {
     const directory = options.directory ?? "log";
     const segmentBytes = options.segmentBytes ?? LOG_SEGMENT_BYTES;
-    const recovery = recover(env, disk, directory, segmentBytes, options.mustExist === true);
+    const recovery = recover(env, disk, directory, segmentBytes, options);
     this.#env = env;
     this.#handler = handler;
-    this.#position = new PositionWriter(env, disk, recovery.position);
+    this.#position = new PositionWriter(env, disk, recovery.position, options.bootCounter ?? 0);
     this.#groups = recovery.groups;
     this.recovered = new Map([...recovery.groups].map(([group, state]) => [group, state.recovered()]));
     this.#segments = new Segments({

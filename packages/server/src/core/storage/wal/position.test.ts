@@ -201,10 +201,20 @@ test("a WAL without segments is refused at every start, by its position or becau
   expect(world.disk.paths()).toEqual([]);
 });
 
+test("a boot counter that an earlier start has used is refused", () => {
+  const world = new World();
+  world.open({ ...SMALL, bootCounter: 5 });
+  world.disk.crash();
+  for (const bootCounter of [4, 5]) {
+    expect(() => world.open({ ...SMALL, bootCounter })).toThrow(/SHERD_DATA_OLDER_COPY: identity.json .* from start 5/);
+  }
+  expect(world.open({ ...SMALL, bootCounter: 6 }).recovered.size).toBe(0);
+});
+
 test("a position of another version is refused", () => {
   const { world } = written();
   world.disk.crash();
-  const block = encodePosition(1);
+  const block = encodePosition({ frame: 1, bootCounter: 1 });
   block[8] = 2;
   new DataView(block.buffer).setUint32(28, crc32(block.subarray(0, 28)), true);
   world.disk.bytes(POSITION).set(block);

@@ -26,12 +26,16 @@ import type { FrameLocation } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { POSITION_FILE, readPosition, type StoredPosition } from "./position.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
+import type { LogOptions } from "./types.ts";
 
 /** Recovery keeps this many unused segment files, and deletes the others. */
 const LOG_FREE_SEGMENTS_MAX = 4;
 
 const LOST_FRAMES_ADVICE =
   "Keep the directory and leave the node stopped. If other nodes have its shards, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory. If it has the only replica of a shard, `sherd export FILE --data DIRECTORY` saves what is left (docs/guide/runbook.md, The end of the log is lost).";
+
+const OLD_IDENTITY_ADVICE =
+  "If the directory is a copy, use the original. Otherwise the disk has lost a write: check it, then start the node again. Every attempt raises the number, and the node starts once the number is new.";
 
 type FoundSegment = SegmentHeader & { readonly path: string };
 
@@ -51,15 +55,25 @@ export interface Recovery {
  * final frame can be torn. That frame is truncated, unless the durable position covers it. Every other inconsistency is
  * corruption and stops the start, because guessing could lose acknowledged writes.
  *
- * @throws SherdError SHERD_LOG_DAMAGED, SHERD_LOG_GAP, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED.
+ * @throws SherdError SHERD_LOG_DAMAGED, SHERD_LOG_GAP, SHERD_DATA_OLDER_COPY, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED.
  */
-export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number, mustExist: boolean): Recovery {
+export function recover(
+  env: Env,
+  disk: Disk,
+  directory: string,
+  segmentBytes: number,
+  { mustExist, bootCounter }: Pick<LogOptions, "mustExist" | "bootCounter">,
+): Recovery {
   disk.makeDirectory(directory);
   const { files, recovered, position, lostFrames } = scan(env, disk, directory);
-  if (mustExist && recovered.end === undefined) {
+  if (mustExist === true && recovered.end === undefined) {
     throw new SherdError("SHERD_LOG_GAP", `The write-ahead log is missing: ${directory}/ has no segment.`);
   }
   if (lostFrames !== undefined) throw new SherdError("SHERD_LOG_DAMAGED", lostFrames, { advice: LOST_FRAMES_ADVICE });
+  if (bootCounter !== undefined && bootCounter <= position.bootCounter) {
+    const detail = `identity.json is outdated: it makes this start ${bootCounter}, but ${position.path} is from start ${position.bootCounter}.`;
+    throw new SherdError("SHERD_DATA_OLDER_COPY", detail, { advice: OLD_IDENTITY_ADVICE });
+  }
   if (position.fileBytes !== undefined && position.blocks.includes(undefined)) {
     coverageProbe("log: corrupt position rewritten");
     env.log("warn", "the durable position of the write-ahead log is corrupt and is written again; check the disk", {

@@ -37,6 +37,8 @@ export interface LogOptions {
   readonly directory?: string;
   /** The node has taken part in a cluster, so a missing WAL is refused instead of created. */
   readonly mustExist?: boolean;
+  /** The number of this start. It is refused unless it is higher than that of every earlier start with this WAL. */
+  readonly bootCounter?: number;
   readonly segmentBytes?: number;
   readonly frameBytesMax?: number;
   /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
