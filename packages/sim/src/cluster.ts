@@ -139,8 +139,7 @@ export class Cluster {
         engineMs: options.engineMs,
         newDirectoryLevels: options.newDirectoryLevels ?? NEW_DIRECTORY,
         watcher:
-          options.watch?.(info.name) ??
-          this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).mayHaveLostData)),
+          options.watch?.(info.name) ?? this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name))),
         sabotage: options.sabotage,
       });
     this.hosts = planned.map((info) => host(info, this.plan));

@@ -3,6 +3,7 @@ import type { StoreOptions } from "sherd/core/storage/store";
 import {
   ADDRESS_FAULTS,
   CLOCK_FAULTS,
+  CORRUPTION_FAULTS,
   DISK_FAULTS,
   FAULT_KINDS,
   NETWORK_FAULTS,
@@ -84,7 +85,6 @@ export interface ProfileKind {
   readonly retryingClients?: { readonly share: number; readonly count: number };
 }
 
-const CORRUPTION = ["bit flips in the log", "bit flips in rows", "write misdirected"];
 const OF_MEMBERS = [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader", "shutdown"];
 /**
  * The fault kinds that are compatible with membership changes. Disk corruption is excluded because the fault budget
@@ -352,7 +352,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   mismatch: scripted("replicas compute wrong values, and their comparison must find and repair that", 0.3),
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",
-    faults: [...CORRUPTION, "crash", "crash all", "isolate", "shutdown"],
+    faults: [...CORRUPTION_FAULTS, "crash", "crash all", "isolate", "shutdown"],
     share: 0.7,
     network: "good",
     leveldb: 0.5,

@@ -31,9 +31,7 @@ import { limitBugs } from "./limit-bugs.ts";
 import { linkBugs } from "./link-bugs.ts";
 import {
   diskAcknowledgesEarly,
-  logLosesLastEntry,
   logPersistsEarly,
-  paddingOverwritesFrames,
   truncatedBeforeFlush,
   truncatedBeforeSstable,
   voteForgotten,
@@ -92,6 +90,7 @@ import {
   watchIgnored,
 } from "./transaction-bugs.ts";
 import { valueBugs } from "./values.ts";
+import { walBugs } from "./wal-bugs.ts";
 
 /** All deliberate bugs. The simulator must detect each of them. */
 export const bugs: readonly Bug[] = [
@@ -161,20 +160,6 @@ export const bugs: readonly Bug[] = [
     make: () => refusedAfterPropose,
     profile: "network",
     breaks: "linearizability",
-  },
-  {
-    name: "log-tail-lost",
-    what: "a restart loses the last durable entry",
-    make: () => logLosesLastEntry,
-    profile: "crashes",
-    breaks: "durable WAL writes survive a restart",
-  },
-  {
-    name: "padding-overwrites-frames",
-    what: "the zero padding of a WAL page overwrites earlier frames",
-    make: () => paddingOverwritesFrames,
-    profile: "crashes",
-    breaks: { error: "SHERD_LOG_DAMAGED" },
   },
   {
     name: "truncated-before-flush",
@@ -483,6 +468,7 @@ export const bugs: readonly Bug[] = [
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...cutOffBugs,
+  ...walBugs,
   ...presetBugs,
   ...convoyBugs,
   ...fenceBugs,

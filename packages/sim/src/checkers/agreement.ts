@@ -24,6 +24,7 @@ import {
   type NodeWatcher,
   nextLsnOf,
   type RowChange,
+  type SimHost,
 } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
@@ -37,6 +38,9 @@ import { RebuiltState } from "./rebuilt-state.ts";
 import { RequestIds } from "./request-ids.ts";
 import { AppliedRows } from "./rows.ts";
 import { SessionTable } from "./session-table.ts";
+
+type DiskHistory = Pick<SimHost, "mayHaveLostData" | "hasAnotherDisk">;
+const INTACT: DiskHistory = { mayHaveLostData: false, hasAnotherDisk: false };
 
 interface NodeReport {
   readonly by: string;
@@ -74,9 +78,9 @@ export class Agreement {
     this.sessions.twoPhase.onDecided = (batch) => this.handovers.decided(batch);
   }
 
-  /** Returns the watcher for one node. While `mayHaveLostData` returns true, the node's durability is not checked. */
-  watch(name: string, mayHaveLostData: () => boolean = () => false): NodeWatcher {
-    return new Watcher(name, mayHaveLostData, this.#world, this);
+  /** Returns the watcher for one node. `disk` says which losses of durable data must be expected. */
+  watch(name: string, disk: () => DiskHistory = () => INTACT): NodeWatcher {
+    return new Watcher(name, disk, this.#world, this);
   }
 
   elected(group: GroupId): void {
@@ -130,7 +134,7 @@ class Watcher implements NodeWatcher {
   readonly #name: string;
   readonly #world: World;
   readonly #agreement: Agreement;
-  readonly #mayHaveLostData: () => boolean;
+  readonly #disk: () => DiskHistory;
   readonly #durability: Durability;
   readonly #requestIds: RequestIds;
   readonly #configurations: NodeConfigurations;
@@ -162,9 +166,9 @@ class Watcher implements NodeWatcher {
       }
     | undefined;
 
-  constructor(name: string, mayHaveLostData: () => boolean, world: World, agreement: Agreement) {
+  constructor(name: string, disk: () => DiskHistory, world: World, agreement: Agreement) {
     this.#name = name;
-    this.#mayHaveLostData = mayHaveLostData;
+    this.#disk = disk;
     this.#durability = new Durability(name, (group, term) => this.#confirmElection(group, term));
     this.#requestIds = new RequestIds(name);
     this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
@@ -314,11 +318,11 @@ class Watcher implements NodeWatcher {
   }
 
   onImage(rows: ReadonlyMap<string, Uint8Array>): void {
-    if (!this.#mayHaveLostData()) this.#agreement.rows.check(this.#name, rows);
+    if (!this.#disk().mayHaveLostData) this.#agreement.rows.check(this.#name, rows);
   }
 
   watchLog(log: Log): Log {
-    if (this.#mayHaveLostData()) this.#durability.forget();
+    if (this.#disk().hasAnotherDisk) this.#durability.forget();
     const watched = this.#durability.watch(log);
     // The remaining terms have not survived the crash.
     this.#tentative.clear();

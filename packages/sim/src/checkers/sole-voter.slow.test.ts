@@ -28,7 +28,10 @@ test("a sole voter that crashes before its term is durable leads that term again
 
 /** A node is elected, takes a step, loses its disk, and does both again in the same term. */
 function leadTwice(step: (watcher: NodeWatcher, log: Log) => void, voters = [1], votersOutgoing: number[] = []): void {
-  const watcher = new Agreement(new World(1n), () => GROUP).watch("n1", () => true);
+  const watcher = new Agreement(new World(1n), () => GROUP).watch("n1", () => ({
+    mayHaveLostData: true,
+    hasAnotherDisk: true,
+  }));
   const empty: Partial<Log> = { recovered: new Map(), append: (_group, _state, _entries, done) => done() };
   const start = { group: GROUP, applied: 1, hardState: { term: 1 }, confState: { voters, votersOutgoing } };
   for (let boot = 1; boot <= 2; boot += 1) {

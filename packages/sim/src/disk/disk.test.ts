@@ -171,45 +171,6 @@ test("a flipped bit", () => {
   expect(world.disk.bytes("file")[17]).toBe(8);
 });
 
-test("bits flip only in old data, never in the last completed write", () => {
-  for (let seed = 1; seed <= 200; seed += 1) {
-    const { world, mounted } = withFile(seed, 4 * SECTOR, "log/file");
-    expect(world.disk.flipOldBit("log", () => world.random32())).toBe(false);
-    mounted.open("log/file").write(0, [ones(SECTOR)], () => {});
-    world.run();
-    mounted.open("log/file").write(SECTOR, [ones(SECTOR)], () => {});
-    world.run();
-    expect(world.disk.flipOldBit("log", () => world.random32())).toBe(true);
-    const bytes = world.disk.bytes("log/file");
-    expect(bytes.subarray(0, SECTOR)).not.toEqual(ones(SECTOR));
-    expect(bytes.subarray(SECTOR, 2 * SECTOR)).toEqual(ones(SECTOR));
-  }
-});
-
-test("a misdirected write succeeds at the wrong position, and a crash before the next write undoes it", () => {
-  let elsewhere = 0;
-  for (let seed = 1; seed <= 100; seed += 1) {
-    const { world, mounted } = withFile(seed, 4 * SECTOR, "log/file");
-    world.disk.misdirectNextWrite(() => world.random32());
-    mounted.open("log/file").write(SECTOR, [ones(SECTOR)], () => {});
-    world.run();
-    const away = world.disk.bytes("log/file")[SECTOR] === 0;
-    if (away) elsewhere += 1;
-    if (seed % 2 === 0) {
-      world.disk.crash("power");
-      expect(world.disk.bytes("log/file")).toEqual(
-        new Uint8Array([...new Uint8Array(SECTOR), ...ones(SECTOR), ...new Uint8Array(2 * SECTOR)]),
-      );
-    } else {
-      mounted.open("log/file").write(2 * SECTOR, [ones(SECTOR)], () => {});
-      world.run();
-      world.disk.crash("power");
-      expect(world.disk.bytes("log/file")[SECTOR]).toBe(away ? 0 : 1);
-    }
-  }
-  expect(elsewhere).toBeGreaterThan(50);
-});
-
 test("a slow disk has a bounded latency", () => {
   const { world, mounted } = withFile(1, SECTOR);
   world.disk.slowFactor = 100;

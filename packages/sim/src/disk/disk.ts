@@ -1,7 +1,7 @@
 import { assert, bytesEqual, concatBytes, type SherdError } from "sherd/core/base";
 import type { Disk, DiskOperationKind } from "sherd/core/env";
+import { Corruption } from "./corruption.ts";
 import { SECTOR_BYTES, SimFile } from "./file.ts";
-import { Misdirection, type WriteLocation } from "./misdirection.ts";
 import { Mount } from "./mount.ts";
 import { SimOperations } from "./operations.ts";
 
@@ -17,14 +17,14 @@ export interface SimDiskOptions {
   readonly writeMs?: readonly [number, number];
   readonly readMs?: readonly [number, number];
   readonly createMs?: readonly [number, number];
+  /** The monotonic clock of the running process, without its pauses. By default it stands still. */
+  readonly clockMs?: () => number;
 }
 
 /** The free space that a write batch of the in-memory engine needs. It uses no disk space, but a real engine would. */
 const ENGINE_ROOM_BYTES = 16 * 1024;
 /** The maximum latency of a slowed request. Anything longer is a hang, which is a separate fault. */
 const SLOW_MS_MAX = 12_000;
-/** How many random positions are tried to find one that holds data. */
-const FLIP_ATTEMPTS = 50;
 
 export type SimRequest = "write" | "read" | "createZeroed" | "writeFile" | "removeFile" | "sync";
 
@@ -45,6 +45,7 @@ interface InFlight {
 export class SimDisk {
   readonly world: SimWorld;
   readonly operations: SimOperations;
+  readonly corruption: Corruption;
   /** May be changed at any time. */
   capacityBytes: number;
   /** Called before a request takes effect. If the hook calls `crash`, the request throws `SimCrashed`. */
@@ -63,15 +64,12 @@ export class SimDisk {
   readonly #inFlight = new Set<InFlight>();
   readonly #creating = new Map<string, number>();
   #withheld: (() => void)[] | undefined;
-  /** The last completed write. Everything before it in the WAL counts as old. */
-  #lastWrite: WriteLocation | undefined;
-  #misdirectNext: (() => number) | undefined;
-  #misdirection: Misdirection | undefined;
   #incarnation = 0;
 
   constructor(world: SimWorld, options: SimDiskOptions = {}) {
     this.world = world;
     this.operations = new SimOperations((delayMs, event) => world.schedule(delayMs, event));
+    this.corruption = new Corruption(this.#files, options.clockMs ?? (() => 0));
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
     this.#times = {
       writeMs: options.writeMs ?? [0.1, 1],
@@ -88,6 +86,7 @@ export class SimDisk {
   /** Returns the disk of a new process, which `fatal` terminates. The caller must crash the previous process first. */
   mount(fatal: (error: SherdError) => never): Disk {
     this.#incarnation += 1;
+    this.corruption.undoUndetectable();
     return new Mount(this, this.#incarnation, fatal);
   }
 
@@ -101,8 +100,8 @@ export class SimDisk {
     this.#withheld = undefined;
     this.#slowRequests.clear();
     this.operations.crash();
-    this.#misdirection?.withdraw();
-    this.#misdirection = undefined;
+    for (const write of this.#inFlight) this.corruption.onWritten(write);
+    this.corruption.onCrash();
     for (const { file, position, bytes } of this.#inFlight) {
       if (kind === "power") file.writeTorn(position, bytes, this.world);
       else file.writeUnsynced(position, bytes, this.world);
@@ -184,40 +183,10 @@ export class SimDisk {
     return Math.max(0, this.capacityBytes - this.usedBytes());
   }
 
-  // --- Corruption
-
-  /**
-   * Flips one bit of old data, and returns false if it finds none. The last completed write is exempt, because no WAL
-   * can tell corruption there from a torn write (docs/formats/log.md, sync markers).
-   */
-  flipOldBit(directory: string, random32: () => number): boolean {
-    const last = this.#lastWrite;
-    const paths = this.paths().filter((path) => path.startsWith(`${directory}/`));
-    if (last === undefined || paths.length === 0) return false;
-    for (let attempt = 0; attempt < FLIP_ATTEMPTS; attempt += 1) {
-      const path = paths[random32() % paths.length] as string;
-      const { bytes } = this.file(path);
-      const end: number = path === last.path ? last.position : bytes.length;
-      const position = end === 0 ? 0 : random32() % end;
-      // Skip bytes that may never have been written.
-      if (position >= end || bytes[position] === 0) continue;
-      this.flipBit(path, position, random32() % 8);
-      return true;
-    }
-    return false;
-  }
-
-  /** Misdirects the next write. This is undone if the process exits before the following write completes. */
-  misdirectNextWrite(random32: () => number): void {
-    this.#misdirectNext = random32;
-  }
-
   /** Replaces the disk with an empty one. No process may be running. */
   replace(): void {
     this.#files.clear();
     this.#directories.clear();
-    this.#lastWrite = undefined;
-    this.#misdirectNext = undefined;
   }
 
   // --- Direct access for tests and faults, which bypasses the process
@@ -237,7 +206,7 @@ export class SimDisk {
   }
 
   put(path: string, bytes: Uint8Array): void {
-    this.#files.set(path, new SimFile(bytes.slice(), true));
+    this.#files.set(path, new SimFile(bytes.slice(), true, this.#files.get(path)));
   }
 
   lose(path: string): void {
@@ -312,33 +281,19 @@ export class SimDisk {
     const fails = this.takeFailure("write");
     file.writing = true;
     this.#inFlight.add(write);
+    this.corruption.onWriteBegun(path);
     this.#later(incarnation, "WAL write", this.#times.writeMs, () => {
       assert(bytesEqual(concatBytes(parts), bytes), "bytes in flight to the disk are not modified");
       this.#inFlight.delete(write);
       file.writing = false;
       if (fails) {
         file.writeUnsynced(position, bytes, this.world);
+        this.corruption.onWritten(write);
         return failed();
       }
-      this.#writeDurably(write);
+      this.corruption.complete(write);
       done();
     });
-  }
-
-  #writeDurably({ path, file, position, bytes }: InFlight): void {
-    if (path.endsWith("/position")) return file.writeDurably(position, bytes);
-    const random32 = this.#misdirectNext;
-    this.#misdirectNext = undefined;
-    if (random32 !== undefined && this.#misdirection === undefined) {
-      const directory = path.slice(0, path.lastIndexOf("/") + 1);
-      const beside = this.paths().filter((other) => other.startsWith(directory));
-      const target = this.file(beside[random32() % beside.length] as string);
-      this.#misdirection = new Misdirection({ path, position }, file, bytes, target, random32());
-      return;
-    }
-    this.#misdirection = undefined;
-    file.writeDurably(position, bytes);
-    this.#lastWrite = { path, position };
   }
 
   read(

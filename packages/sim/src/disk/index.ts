@@ -9,11 +9,13 @@
  *   lose them unless they are synced. The same holds for directory entries.
  * - A file that was being created may be missing or too short.
  * - On demand, reads and writes fail (a failed write may leave any part of its data), the disk fills up, hangs or slows
- *   down, bits of old records flip, or a write is misdirected. The last two never affect the last completed write,
- *   where they could not be told from a torn write.
+ *   down, bits flip, whole blocks go bad, or a write is misdirected. Damage to the frames of the last 200 ms before a
+ *   crash is undone, because it could not be told from a torn write.
  *
  * Invariants
  * - All behaviour derives from the seed and virtual time.
  * - After `crash`, no request of the old process completes, and `SimCrashed` stops any of its code that still runs.
  */
+export { BAD_CONTENTS, type BadContents, BLOCK_BYTES, badBlock } from "./bad-block.ts";
+export { isSegment, POSITION_PATH } from "./corruption.ts";
 export { SimCrashed, SimDisk, type SimDiskOptions } from "./disk.ts";

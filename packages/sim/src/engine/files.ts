@@ -1,4 +1,6 @@
+import { bytesEqual } from "sherd/core/base";
 import type { Files } from "sherd/platform/leveldb";
+import { type BadContents, BLOCK_BYTES, badBlock } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import { Content } from "./content.ts";
 
@@ -38,6 +40,8 @@ export class EngineFiles {
   #states: State[] = [EMPTY];
   /** The number of earlier states that were discarded. */
   #forgotten = 0;
+  /** The last file of each kind that was deleted or replaced. A new file may get its blocks. */
+  readonly #deleted = new Map<string, Content>();
 
   /** The number of the current state, which increases with every change. */
   get position(): number {
@@ -107,6 +111,26 @@ export class EngineFiles {
     return true;
   }
 
+  /**
+   * Spoils one block of any file. Files only grow, so old contents are either a part of the block followed by zeros, or
+   * the same block of a deleted file. Returns false if nothing has changed.
+   */
+  spoilBlock(contents: BadContents, random: Random): boolean {
+    const files = [...this.#now.files].filter(([, { size }]) => size > 0);
+    if (files.length === 0) return false;
+    const [name, { content, size }] = random.pick(files);
+    // The last block matters most, because its loss can look like an interrupted append.
+    const at = random.chance(0.5) ? size - 1 : random.below(size);
+    const start = at - (at % BLOCK_BYTES);
+    const block = content.bytes.subarray(start, start + BLOCK_BYTES);
+    const deleted = random.chance(0.5) ? this.#deleted.get(kindOf(name)) : undefined;
+    const old = deleted?.bytes.subarray(start) ?? block.subarray(0, random.below(block.length));
+    const bad = badBlock(contents, block.length, old, () => random.u32());
+    if (bytesEqual(bad, block)) return false;
+    block.set(bad);
+    return true;
+  }
+
   /** Returns the file interface that LevelDB uses in one process. Only the last component of a path matters. */
   mount(): Files {
     const handles = new Map<number, { readonly name: string; readonly content: Content }>();
@@ -151,12 +175,15 @@ export class EngineFiles {
         const file = this.#file(name);
         const files = new Map(this.#now.files);
         files.delete(name);
+        this.#deleted.set(kindOf(name), file.content);
         const removed = file.named ? new Map(this.#now.removed).set(name, file) : this.#now.removed;
         this.#states.push({ files, removed });
       },
       rename: (from, to) => {
         const file = this.#file(nameOf(from));
         const files = new Map(this.#now.files);
+        const replaced = files.get(nameOf(to));
+        if (replaced !== undefined) this.#deleted.set(kindOf(nameOf(to)), replaced.content);
         files.delete(nameOf(from));
         files.set(nameOf(to), file);
         this.#states.push({ files, removed: this.#now.removed });
@@ -198,6 +225,8 @@ export class EngineFiles {
 }
 
 const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+
+const kindOf = (name: string): string => name.replace(/\d+/, "");
 
 /** Copies the files' contents, so that no other state shares them. */
 function ownContents(files: Names): Names {

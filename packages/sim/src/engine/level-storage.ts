@@ -9,7 +9,7 @@ import {
   type Reply,
   Service,
 } from "sherd/platform/leveldb";
-import type { SimDisk } from "../disk/index.ts";
+import type { BadContents, SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import { onDevice } from "./device.ts";
 import { EngineFiles } from "./files.ts";
@@ -98,6 +98,10 @@ export class LevelStorage implements Storage {
 
   loseRows(random: Random): boolean {
     return this.#files.flipBit(random, ".ldb");
+  }
+
+  spoilBlock(contents: BadContents, random: Random): boolean {
+    return this.#files.spoilBlock(contents, random);
   }
 
   copy(): () => void {

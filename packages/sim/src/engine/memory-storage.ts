@@ -1,5 +1,5 @@
 import type { Engine } from "sherd/core/env";
-import type { SimDisk } from "../disk/index.ts";
+import type { BadContents, SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
 import type { EngineHost, Rows, Storage } from "./storage.ts";
@@ -59,6 +59,11 @@ export class MemoryStorage implements Storage {
 
   loseRows(random: Random): boolean {
     return this.#engine?.loseRows(() => random.u32(), LOST_ROWS_MAX) ?? false;
+  }
+
+  /** This engine has no files, and stands for one that detects every bad block. */
+  spoilBlock(_contents: BadContents, random: Random): boolean {
+    return this.loseRows(random);
   }
 
   copy(): () => void {

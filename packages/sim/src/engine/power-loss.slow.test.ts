@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { seedsFrom } from "../../../server/src/core/base/testing/scale.ts";
+import { BAD_CONTENTS } from "../disk/index.ts";
 import type { CrashKind } from "../node/process.ts";
 import { WorkingStore } from "./testing/working-store.ts";
 
@@ -70,6 +71,31 @@ test.each(SEEDS)("corruption in the engine's log yields an earlier state, never 
     store.goOnFrom(applied);
   }
   expect(earlier).toBeGreaterThan(3);
+});
+
+test.each(RUNS)("a bad block is reported or yields an earlier state, never a mixture (seed %d, %d)", (seed, bytes) => {
+  const store = new WorkingStore(seed, bytes);
+  store.open();
+  let reported = 0;
+  for (let round = 0; round < ROUNDS; round += 1) {
+    workUntilCrash(store, "power");
+    for (const contents of BAD_CONTENTS) {
+      const restore = store.spoilBlock(contents);
+      store.open();
+      if (store.found === undefined) {
+        expect(store.error).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
+        reported += 1;
+      } else {
+        // The node compares the applied index with its WAL, and so notices a state that is too old.
+        expectState(store, 0);
+      }
+      store.process.crash("process");
+      restore();
+    }
+    store.open();
+    store.goOnFrom(expectState(store, 0));
+  }
+  expect(reported).toBeGreaterThan(ROUNDS / 2);
 });
 
 test.each(OWN_TABLES)(

@@ -1,5 +1,6 @@
 import type { Engine, Env } from "sherd/core/env";
 import type { Database } from "sherd/platform/leveldb";
+import type { BadContents } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 
 export const ENGINE_KINDS = ["memory", "leveldb"] as const;
@@ -53,6 +54,8 @@ export interface Storage {
    * or if the engine needs a running process for this and has none.
    */
   loseRows(random: Random): boolean;
+  /** Spoils a whole block of any file. Returns false if nothing has changed. */
+  spoilBlock(contents: BadContents, random: Random): boolean;
   /** Copies the stored data. The result restores the copy, once, while no process is running. */
   copy(): () => void;
   /** Discards all data, as with a new disk. No process may be running. */

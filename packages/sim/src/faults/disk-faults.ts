@@ -1,5 +1,6 @@
 import { DISK_OPERATION_KINDS, type DiskOperationKind } from "sherd/core/env";
 import type { SimHost } from "../node/index.ts";
+import { badBlockFaults } from "./bad-blocks.ts";
 import { allowDataLoss, drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 
 /** Hangs range from less than an election timeout to more than the 10 s after which a node gives up on its disk. */
@@ -11,8 +12,6 @@ const KIB = 1024;
 /** This is below the reserve at which a node stops accepting data, but enough for the node to keep running. */
 export const NEARLY_FULL_BYTES: number = 100 * KIB * KIB;
 const NO_ROOM_BYTES = 64 * KIB;
-/** The WAL's directory on a simulated disk. */
-const LOG = "log";
 
 /** Disks that are slow, fill up, return errors or corrupt data. */
 export const diskFaults: Readonly<Record<string, Fault>> = {
@@ -86,7 +85,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
     inject: (context, { node, bits }, random) =>
       corruptDisk(context, node, ({ disk }) => {
         let flipped = false;
-        for (let bit = 0; bit < bits; bit += 1) flipped = disk.flipOldBit(LOG, () => random.u32()) || flipped;
+        for (let bit = 0; bit < bits; bit += 1) flipped = disk.corruption.flipBit(() => random.u32()) || flipped;
         return flipped;
       }),
   }),
@@ -108,10 +107,12 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
     draw: (random, { nodes }) => ({ node: random.pick(nodes) }),
     inject: (context, { node }, random) =>
       corruptDisk(context, node, ({ disk }) => {
-        disk.misdirectNextWrite(() => random.u32());
+        disk.corruption.misdirectNextWrite(() => random.u32());
         return true;
       }),
   }),
+
+  ...badBlockFaults,
 };
 
 /** Makes the next read or write fail, whether the WAL or the engine issues it. */

@@ -13,5 +13,13 @@ export type { FaultPlan } from "./fault.ts";
 export { Faults } from "./faults.ts";
 export { Launcher } from "./launcher.ts";
 export { beginLongCommand } from "./process-faults.ts";
-export { ADDRESS_FAULTS, CLOCK_FAULTS, DISK_FAULTS, FAULT_KINDS, NETWORK_FAULTS, PROCESS_FAULTS } from "./schedule.ts";
+export {
+  ADDRESS_FAULTS,
+  CLOCK_FAULTS,
+  CORRUPTION_FAULTS,
+  DISK_FAULTS,
+  FAULT_KINDS,
+  NETWORK_FAULTS,
+  PROCESS_FAULTS,
+} from "./schedule.ts";
 export type { FaultStep } from "./step.ts";

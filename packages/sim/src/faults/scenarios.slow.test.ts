@@ -153,7 +153,7 @@ test("a node with a corrupt record in the middle of its WAL refuses to start, an
   corrupted!.mayHaveLostData = true;
   const random = new SeededRandom(7);
   corrupted!.process?.crash("process");
-  for (let bit = 0; bit < 30; bit += 1) corrupted!.disk.flipOldBit("log", () => random.u32());
+  for (let bit = 0; bit < 30; bit += 1) corrupted!.disk.corruption.flipBit(() => random.u32());
   corrupted!.start();
   expect(corrupted!.alive).toBe(false);
   expect(corrupted!.refusal?.code).toBe("SHERD_LOG_DAMAGED");

@@ -1,6 +1,7 @@
 import { assert } from "sherd/core/base";
 import type { Random } from "../world/index.ts";
 import { addressFaults } from "./address-faults.ts";
+import { badBlockFaults } from "./bad-blocks.ts";
 import { batchFaults } from "./batch-faults.ts";
 import { clockFaults } from "./clock-faults.ts";
 import { diskFaults } from "./disk-faults.ts";
@@ -35,6 +36,12 @@ export const FAULT_KINDS: readonly string[] = Object.keys(randomFaults);
 export const PROCESS_FAULTS: readonly string[] = Object.keys(processFaults);
 export const NETWORK_FAULTS: readonly string[] = Object.keys(networkFaults);
 export const DISK_FAULTS: readonly string[] = Object.keys(diskFaults);
+export const CORRUPTION_FAULTS: readonly string[] = [
+  "bit flips in the log",
+  "bit flips in rows",
+  "write misdirected",
+  ...Object.keys(badBlockFaults),
+];
 export const CLOCK_FAULTS: readonly string[] = Object.keys(clockFaults);
 export const ADDRESS_FAULTS: readonly string[] = Object.keys(addressFaults);
 

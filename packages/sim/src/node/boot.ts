@@ -84,6 +84,15 @@ interface Parts {
   readonly events: LateEvents;
 }
 
+/** Refuses a corrupt file, as `daemon/identity.ts` does. */
+function decodeIdentity(bytes: Uint8Array): [DirectoryId, number, RecordedLevels] {
+  try {
+    return JSON.parse(utf8(bytes)) as [DirectoryId, number, RecordedLevels];
+  } catch (cause) {
+    throw new SherdError("SHERD_DATA_FORMAT", `${IDENTITY} is corrupt.`, { cause });
+  }
+}
+
 /** Builds a node on the simulated `env`, as `daemon/compose.ts` does on the real one. */
 export class Boot {
   readonly #options: BootOptions;
@@ -100,7 +109,7 @@ export class Boot {
     const { self, levels } = this.#identify();
     const events = new LateEvents(this.#options);
     const mustExist = disk.readFile(BOOTSTRAPPED) !== undefined;
-    openLog(env, disk, { ...sizes.log, mustExist }, events, (opened) => {
+    openLog(env, disk, { ...sizes.log, mustExist, bootCounter: self.bootCounter }, events, (opened) => {
       const log = watcher.watchLog(sabotage?.log?.(opened, this.#at) ?? opened);
       openStore(
         env,
@@ -132,7 +141,7 @@ export class Boot {
             0,
             newDirectoryLevels,
           ]
-        : (JSON.parse(utf8(found)) as [DirectoryId, number, RecordedLevels]);
+        : decodeIdentity(found);
     const write = (levels: RecordedLevels): void =>
       disk.writeFile(IDENTITY, utf8Bytes(JSON.stringify([directory, boots + 1, levels])));
     write(recorded);

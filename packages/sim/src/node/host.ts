@@ -15,7 +15,7 @@ import type { ServerInfo } from "sherd/core/service/admin";
 import { type ClientSocket, type Connection, Connections } from "sherd/core/service/connection";
 import type { Store, StoreOptions } from "sherd/core/storage/store";
 import type { LogOptions } from "sherd/core/storage/wal";
-import { SimDisk } from "../disk/index.ts";
+import { type BadContents, SimDisk } from "../disk/index.ts";
 import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import type { Referee } from "../referee/index.ts";
@@ -125,6 +125,8 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "SHERD_DATA_EMPTIED",
   "SHERD_DATA_OLDER_COPY",
 ]);
+/** The error codes with which a node may exit if it names a file that is corrupt. */
+const UNREADABLE_FILE: ReadonlySet<string> = new Set(["SHERD_DATA_FORMAT", "SHERD_PEERS_DAMAGED"]);
 
 /** A simulated host: the state that outlives its node's processes, and the running process, if any. */
 export class SimHost {
@@ -140,6 +142,8 @@ export class SimHost {
   readonly #errors: Set<string> = new Set();
   /** Whether the disk may have lost acknowledged data. The node may then refuse to start for good. */
   mayHaveLostData = false;
+  /** Whether the disk was replaced by an empty one or a copy. Otherwise a WAL that opens must have lost nothing. */
+  hasAnotherDisk = false;
   /** False if the node must not be started, because it is not yet a member or has failed permanently. */
   installed = true;
   /** Whether the next process watches the ages of its disk operations, and exchanges sync latencies. */
@@ -199,6 +203,7 @@ export class SimHost {
     };
     this.disk = new SimDisk(device, {
       writeMs: options.diskWriteMs,
+      clockMs: () => this.#runningMs,
       ...(options.diskReadMs !== undefined && { readMs: options.diskReadMs }),
     });
     const random = this.#random.stream("engine");
@@ -287,6 +292,12 @@ export class SimHost {
     this.#moves += 1;
   }
 
+  /** The monotonic clock without the pauses of the process. */
+  get #runningMs(): number {
+    const { steadyOffsetMs, steadyRate } = this.clocks;
+    return steadyOffsetMs + (this.#world.nowMs - (this.#process?.pausedMs ?? 0)) * steadyRate;
+  }
+
   /** Whether the node has bootstrapped. */
   get begun(): boolean {
     return this.mayHaveLostData || this.disk.paths().includes(BOOTSTRAPPED);
@@ -295,6 +306,7 @@ export class SimHost {
   /** Replaces the disk with an empty one, and keeps the node's name. No process may be running. */
   emptyDisk(): void {
     assert(!this.alive, "a process keeps its disk");
+    this.hasAnotherDisk = true;
     this.disk.replace();
     this.#storage.clear();
   }
@@ -348,6 +360,11 @@ export class SimHost {
     return this.#storage.loseRows(random);
   }
 
+  /** Spoils a block of the engine's files. Returns false if nothing has changed. Set `mayHaveLostData` first. */
+  spoilEngineBlock(contents: BadContents, random: Random): boolean {
+    return this.#storage.spoilBlock(contents, random);
+  }
+
   /** Resumes a hanging disk. The withheld completions run as an event of the process. */
   resumeDisk(): void {
     const { process } = this;
@@ -370,7 +387,10 @@ export class SimHost {
     if (error.code === "SHERD_DISK_HANGS") return this.disk.late;
     // LevelDB reports every disk error other than a full disk with this code.
     if (error.code === "SHERD_ENGINE_FAILED") return this.#errors.size > 0;
-    if (!this.mayHaveLostData || !REFUSALS.has(error.code)) return false;
+    const namesDamagedFile = (): boolean =>
+      this.disk.paths().some((path) => this.disk.corruption.isDamaged(path) && error.detail.includes(path));
+    const isRefusal = REFUSALS.has(error.code) || (UNREADABLE_FILE.has(error.code) && namesDamagedFile());
+    if (!this.mayHaveLostData || !isRefusal) return false;
     this.refusal = error;
     return true;
   }

@@ -37,6 +37,8 @@ export class SimProcess {
   readonly #host: ProcessHost;
   #alive = true;
   #deferred: (() => void)[] | undefined;
+  #pausedSinceMs = 0;
+  #earlierPausesMs = 0;
   readonly #onEnd: ((kind: CrashKind) => void)[] = [];
   /** The number of calls to `env` until the process crashes, or undefined if no crash is planned. */
   #requestsLeft: number | undefined;
@@ -56,6 +58,11 @@ export class SimProcess {
 
   get paused(): boolean {
     return this.#deferred !== undefined;
+  }
+
+  /** The total duration of its pauses. */
+  get pausedMs(): number {
+    return this.#earlierPausesMs + (this.paused ? this.#world.nowMs - this.#pausedSinceMs : 0);
   }
 
   /** Runs an event in this process. All code of the process must run through this method. */
@@ -99,10 +106,12 @@ export class SimProcess {
 
   /** Defers all events, like SIGSTOP. */
   pause(): void {
+    if (!this.paused) this.#pausedSinceMs = this.#world.nowMs;
     this.#deferred ??= [];
   }
 
   resume(): void {
+    this.#earlierPausesMs = this.pausedMs;
     const deferred = this.#deferred ?? [];
     this.#deferred = undefined;
     this.isBusy = false;
@@ -149,6 +158,7 @@ export class SimProcess {
 
   #end(kind: CrashKind, why: string): void {
     this.#alive = false;
+    this.#earlierPausesMs = this.pausedMs;
     this.#deferred = undefined;
     this.#world.coverage.count(`crash (${kind})`);
     this.#world.trace.event(`${this.name} ${why} (${kind})`);

@@ -1,7 +1,7 @@
 import { groupId, index, latin1, latin1Bytes, replicaId, SherdError, slot } from "sherd/core/base";
 import type { Engine } from "sherd/core/env";
 import { type Keyspace, openStore, type Pins, RowKind, type Store } from "sherd/core/storage/store";
-import { SimDisk } from "../../disk/index.ts";
+import { type BadContents, SimDisk } from "../../disk/index.ts";
 import { SimEnv } from "../../node/env.ts";
 import { SimProcess } from "../../node/process.ts";
 import { type Random, World } from "../../world/index.ts";
@@ -104,6 +104,8 @@ export class WorkingStore {
       this.wait(() => this.#keyspace !== undefined);
     }
     const space = this.#keyspace;
+    const corruption = space?.corruption;
+    if (corruption !== undefined) return this.process.run(() => this.process.fatal(corruption));
     space?.setOwner({
       hasRows: true,
       isOnlyCopy: false,
@@ -136,6 +138,13 @@ export class WorkingStore {
     this.process.run(() => pins?.release());
     const at = space.system("at");
     return { applied: space.appliedIndex, at: at && latin1(at), rows };
+  }
+
+  /** Spoils one block of the files, and returns a function that undoes this. No process may be running. */
+  spoilBlock(contents: BadContents): () => void {
+    const restore = this.#storage.copy();
+    this.#storage.spoilBlock(contents, this.random);
+    return restore;
   }
 
   /** Discards the expected states after `applied`, so that the next entries continue from there. */

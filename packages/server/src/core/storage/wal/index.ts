@@ -26,5 +26,6 @@
  */
 export { indexedEntriesMaxFor } from "./limits.ts";
 export { openLog } from "./log.ts";
+export { encodePosition } from "./position.ts";
 export { type ReadOnlyLog, readLog } from "./read-only.ts";
 export * from "./types.ts";

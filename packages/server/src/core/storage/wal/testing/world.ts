@@ -36,7 +36,7 @@ export class World {
 
   constructor(seed = 1, options: SimDiskOptions = {}) {
     this.#random = new SeededRandom(seed);
-    this.disk = new SimDisk(this, options);
+    this.disk = new SimDisk(this, { ...options, clockMs: () => this.nowMs });
   }
 
   random32(): number {
