@@ -49,13 +49,13 @@ function runClients(loops: Loops, name: string, { host, port }: ProxyProcess): (
   return () => Math.min(...counts);
 }
 
-/** Each round writes a document and finds it. A few have a word so long that this release stores its block in pieces. */
+/** Each round writes a document and finds it. A few repeat a word so often that its block is stored in pieces. */
 function runSearches(loops: Loops, name: string, { host, port }: ProxyProcess): () => number {
   const connection = new RespConnection({ host, port, replyTimeoutMs: 60_000 });
   onTestFinished(() => connection.destroy());
   let count = 0;
   loops.repeat(`${name} searches`, PAUSE_MS, async (round) => {
-    const text = round % 50 === 0 ? `${round}`.padEnd(300_000, "x") : "short";
+    const text = round % 50 === 0 ? "x ".repeat(300_000) : "short";
     expect(await connection.call(["HSET", `doc:${name}:${round}`, "by", name, "text", text])).toBe(2);
     expect(await connection.call(["FT.SEARCH", "docs", `@by:{${name}}`, "LIMIT", "0", "0"])).toEqual([round + 1]);
     count = round + 1;

@@ -43,7 +43,7 @@ export const divergedNodes = ({ nodes }: ClusterStatus): string[] =>
   nodes.filter(({ problems }) => problems.some(({ kind }) => kind === "replica-diverged")).map(({ name }) => name);
 
 const UPGRADE_WARNING = [
-  `WARNING: The upgrade to format level ${LEVEL_NEWEST} is not finished, so the fixes for data loss are not in effect yet.`,
+  `WARNING: The upgrade to format level ${LEVEL_NEWEST} is not finished, so some fixes for data loss or outages are not in effect yet.`,
   "Start this version on every node, then run `sherd cluster upgrade --finish`. `sherd cluster upgrade` shows what is missing.",
 ].join("\n");
 

@@ -25,7 +25,7 @@ import {
   SavedMap,
 } from "sherd/core/replication/cluster";
 import { laneOf } from "sherd/core/replication/messages";
-import { MOVE_LIMITS, unappliedEntriesOf } from "sherd/core/replication/replica";
+import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { openStore, type Store } from "sherd/core/storage/store";
 import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
 import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
@@ -207,13 +207,7 @@ export class Boot {
         log: (level, text) => env.log(level, `raft: ${text}`),
       },
     );
-    const raft = observeRaft(sabotage?.raft?.(core, this.#at) ?? core, watcher, (start, last) =>
-      store.keyspaces.flatMap((keyspace) =>
-        keyspace.group === start.group && keyspace.replica === start.replica
-          ? [...unappliedEntriesOf(log, keyspace, start.applied, last)]
-          : [],
-      ),
-    );
+    const raft = observeRaft(sabotage?.raft?.(core, this.#at) ?? core, watcher, log, store);
     const run = (body: () => void): void => process.run(body);
     const identity = { ...self, nodeId: self.id, clusterId: plan.clusterId, directoryId: self.directory };
     const savedMap = new SavedMap(disk);

@@ -1,4 +1,4 @@
-import { type GroupId, type Index, index, type ReplicaId, type Term } from "sherd/core/base";
+import { assert, type GroupId, type Index, index, type ReplicaId, type Term } from "sherd/core/base";
 import type {
   ConfState,
   DropReason,
@@ -11,6 +11,9 @@ import type {
   Ready,
   Role,
 } from "sherd/core/raft";
+import { unappliedEntriesOf } from "sherd/core/replication/replica";
+import type { Store } from "sherd/core/storage/store";
+import type { Log } from "sherd/core/storage/wal";
 
 /** The events of a node's Raft core that the checkers observe. */
 export interface RaftWatcher {
@@ -94,18 +97,16 @@ class ObservedEvents implements RaftEvents {
 
 /**
  * Wraps `core` so that the watcher sees its events first. A replica reads the entries that were committed before its start from
- * its WAL, without such an event. `unappliedEntriesOf` reads them for the watcher.
+ * its WAL, without such an event. They are read for the watcher too.
  */
-export function observeRaft(
-  core: RaftCore,
-  watcher: RaftWatcher,
-  unappliedEntriesOf: (start: GroupStart, last: Index) => Iterable<Entry>,
-): RaftCore {
+export function observeRaft(core: RaftCore, watcher: RaftWatcher, log: Log, store: Store): RaftCore {
   return replaceMethods(core, {
     exec: (events) => core.exec(new ObservedEvents(events, watcher)),
     open(start) {
       watcher.onOpen(start);
-      const committed = [...unappliedEntriesOf(start, index(start.last - start.entries.length))];
+      const keyspace = store.keyspaces.find(({ group, replica }) => group === start.group && replica === start.replica);
+      assert(keyspace !== undefined, "a replica has rows before it starts");
+      const committed = [...unappliedEntriesOf(log, keyspace, start.applied, index(start.last - start.entries.length))];
       if (committed.length > 0) watcher.onCommitted(start.group, committed);
       core.open(start);
     },

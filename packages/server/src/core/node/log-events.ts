@@ -1,16 +1,20 @@
-import type { GroupId, Index } from "../base/index.ts";
+import { type GroupId, type Index, index } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { LeaderEligibility, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
-import type { LogHandler } from "../storage/wal/index.ts";
+import type { Log, LogHandler } from "../storage/wal/index.ts";
 import type { DiskMonitor } from "./disk-health/index.ts";
+
+/** A backlog is flushed for the WAL's sake when that frees this share of its usual limit, which is one segment. */
+const FLUSHED_SHARE_MIN = 1 / 4;
 
 interface LogEventsDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "writeQueued">;
   readonly raft: RaftCore;
+  readonly log: Pick<Log, "bytesFrom" | "room">;
   readonly store: Store;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: LeaderHints;
@@ -53,9 +57,18 @@ export class LogEvents implements LogHandler {
    */
   onFlushNeeded(groups: readonly GroupId[]): void {
     const { store, replicas } = this.#deps;
-    if (!groups.some((group) => replicas.get(group)?.serves)) return;
+    if (!groups.some((group) => this.#gainsFromFlush(replicas.get(group)))) return;
     store.flushToTables(() => {
       for (const replica of replicas.values()) replica.release();
     });
+  }
+
+  /** The WAL asks every second while a backlog keeps it above its limit. So many small SSTables would slow the applying. */
+  #gainsFromFlush(replica: Replica | undefined): boolean {
+    if (replica?.serves !== true) return false;
+    if (!replica.hasBacklog) return true;
+    const { log } = this.#deps;
+    const bytesAfter = (at: Index): number => log.bytesFrom(replica.group, index(at + 1));
+    return bytesAfter(replica.releasable) - bytesAfter(replica.applied) >= FLUSHED_SHARE_MIN * log.room.usualBytes;
   }
 }

@@ -40,6 +40,7 @@ import {
   type CopyFailure,
   FailureTracker,
   type HostingNode,
+  loadLog,
   offersSnapshot,
   type PendingRequest,
   type RecoveredReplica,
@@ -165,7 +166,7 @@ export class ReplicaHost implements HostingNode {
     });
     replicas.set(keyspace.group, replica);
     persistQueues.set(keyspace.group, persistQueue);
-    this.raft.open({ ...start, ...replica.loadLog(start.last, commit) });
+    this.raft.open(loadLog(this.log, replica, start));
     replica.opened();
     this.#deps.history.onOpened(replica);
     this.env.requestIteration();

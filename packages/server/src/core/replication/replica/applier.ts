@@ -9,6 +9,7 @@ import {
 import type { CacheMiss, CommandGate, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
+import { ApplyLag } from "./apply-lag.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import { CommittedEntries } from "./committed-entries.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
@@ -33,6 +34,7 @@ export class Applier {
   /** Set when the next command has failed too often. Nothing is applied until the owner clears it. */
   stop: CommandStop | undefined;
   readonly entries: CommittedEntries;
+  readonly lag: ApplyLag = new ApplyLag();
   readonly #node: NodeServices;
   readonly #replica: ApplyingReplica;
   readonly #keyspace: Keyspace;
@@ -71,6 +73,22 @@ export class Applier {
   /** The number of committed entries that have not been applied completely. */
   get length(): number {
     return this.#queue.length;
+  }
+
+  /** True if the next entry is from before the replica's term. One that is still being read counts as such. */
+  get hasOldEntries(): boolean {
+    const { term } = this.#replica;
+    return this.#stateMachine.applied.term !== term && this.length > 0 && this.entries.first?.term !== term;
+  }
+
+  /** Call this in every tick. Returns true if the replica has begun or ceased to lag. */
+  estimateLag(nowMs: number): boolean {
+    const { serves, leads, term } = this.#replica;
+    const wasLagging = this.lag.ms > 0;
+    // A leader that is serving sets the pace, however long its commands take.
+    if (!serves || (leads && this.#stateMachine.applied.term === term)) this.lag.reset();
+    else this.lag.tick(this.entries, nowMs);
+    return wasLagging !== this.lag.ms > 0;
   }
 
   get hasRecentMisses(): boolean {

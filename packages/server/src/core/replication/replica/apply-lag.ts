@@ -23,7 +23,6 @@ export class ApplyLag {
   #lastMs: number | undefined;
   #lastAppliedBytes = 0;
 
-  /** The caller must call `reset` before it passes other entries. */
   tick(
     { length, bytes, appliedBytes }: Pick<CommittedEntries, "length" | "bytes" | "appliedBytes">,
     nowMs: number,

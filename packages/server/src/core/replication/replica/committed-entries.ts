@@ -1,12 +1,10 @@
 import { assert, coverageProbe, type Index, index } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { withoutUndoneChanges } from "./recover.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
+import { READ_BYTES_MAX, withoutUndoneChanges } from "./unapplied-entries.ts";
 
 /** An entry counts as this much larger than its data, because small entries cost memory and time too. */
 const ENTRY_OVERHEAD_BYTES = 128;
-/** One read of the WAL returns about this much, so that decoding it takes only a part of a time slice. */
-const READ_BYTES_MAX: number = 1024 * 1024;
 
 const bytesOf = ({ data }: Entry): number => data.length + ENTRY_OVERHEAD_BYTES;
 

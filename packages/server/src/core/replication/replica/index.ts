@@ -68,7 +68,6 @@ export {
   type RecoveredReplica,
   type RecoveryPlan,
   recoverGroup,
-  unappliedEntriesOf,
 } from "./recover.ts";
 export { RemovalBarrier } from "./removal-barrier.ts";
 export { type HostingNode, Replica } from "./replica.ts";
@@ -80,4 +79,5 @@ export { SnapshotTransfers } from "./snapshot-transfers.ts";
 export { decodeTransfer, offersSnapshot } from "./transfer-codec.ts";
 export type { PendingRequest, ReplyGate, Request, TermConfirmation, TransferHolder } from "./types.ts";
 export { type ReplicaView } from "./types.ts";
+export { loadLog, unappliedEntriesOf } from "./unapplied-entries.ts";
 export { type PinnedPeer, WalPins } from "./wal-pins.ts";

@@ -1,7 +1,6 @@
 import {
   assert,
   coverageProbe,
-  EMPTY_BYTES,
   type GroupId,
   type Index,
   index,
@@ -9,12 +8,9 @@ import {
   SherdError,
   type Term,
 } from "../../base/index.ts";
-import { type AppliedPosition, forcedTermOf } from "../../execution/state-machine/index.ts";
-import { BOOTSTRAP, type Entry, EntryKind, type GroupStart, type HardState } from "../../raft/index.ts";
-import type { Keyspace } from "../../storage/store/index.ts";
-import type { Log, RecoveredGroup } from "../../storage/wal/index.ts";
-
-const READ_BYTES_MAX = 1024 * 1024;
+import type { AppliedPosition } from "../../execution/state-machine/index.ts";
+import { BOOTSTRAP, type GroupStart, type HardState } from "../../raft/index.ts";
+import type { RecoveredGroup } from "../../storage/wal/index.ts";
 
 /** The Raft state of a replica at its start. Its entries are in the WAL. */
 export type RecoveredReplica = Omit<GroupStart, "entries" | "lastReleasedChange">;
@@ -78,34 +74,6 @@ export function recoverGroup(group: GroupId, log: RecoveredGroup | undefined, ap
 export function positionWithoutRows({ hardState, truncated, last, ...log }: RecoveredGroup): AppliedPosition {
   const at = index(Math.max(truncated.index, Math.min(hardState.commit, last)));
   return { index: at, term: termAt({ hardState, truncated, last, ...log }, at) };
-}
-
-/**
- * Turns the configuration changes from before a recovery from a lost quorum into empty entries, because they would undo
- * it. Every entry that is read from the WAL in order to be applied must pass through this function.
- */
-export function withoutUndoneChanges(keyspace: Keyspace, entries: readonly Entry[]): readonly Entry[] {
-  const forced = forcedTermOf(keyspace);
-  if (forced === 0) return entries;
-  return entries.map((entry) =>
-    entry.kind === EntryKind.normal || entry.term >= forced
-      ? entry
-      : { ...entry, kind: EntryKind.normal, data: EMPTY_BYTES },
-  );
-}
-
-/** Reads the entries in (applied, last] with blocking reads, and holds only a few of them in memory. */
-export function* unappliedEntriesOf(
-  log: Pick<Log, "readNow">,
-  keyspace: Keyspace,
-  applied: Index,
-  last: Index,
-): Generator<Entry> {
-  for (let from = applied + 1; from <= last; ) {
-    const entries = log.readNow(keyspace.group, index(from), index(last + 1), READ_BYTES_MAX);
-    from += entries.length;
-    yield* withoutUndoneChanges(keyspace, entries);
-  }
 }
 
 function fresh(applied: AppliedPosition): RecoveryPlan {

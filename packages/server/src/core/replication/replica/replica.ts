@@ -15,23 +15,13 @@ import {
 import { recordEvent } from "../../env/index.ts";
 import type { ShardIndexes } from "../../execution/indexing/index.ts";
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
-import {
-  type ConfState,
-  type DropReason,
-  type Entry,
-  EntryKind,
-  type GroupStart,
-  type Ready,
-  Role,
-} from "../../raft/index.ts";
+import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
-import { ApplyLag } from "./apply-lag.ts";
 import { BackgroundRounds } from "./background-rounds.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import { LogHistory } from "./log-history.ts";
 import { ReadLease } from "./read-lease.ts";
-import { unappliedEntriesOf } from "./recover.ts";
 import { RemovalBarrier } from "./removal-barrier.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
@@ -99,7 +89,6 @@ export class Replica implements ReplicaView, StateEvents {
   steppedDownMs: number = Number.NEGATIVE_INFINITY;
   readonly removals: RemovalBarrier;
   readonly #node: HostingNode;
-  readonly #applyLag: ApplyLag = new ApplyLag();
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
   /** The id of a proposed configuration change that the Raft core has neither accepted nor dropped yet. */
@@ -162,13 +151,11 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The estimated time to apply those entries, or 0 unless the replica serves and lags (see `ApplyLag`). */
   get applyLagMs(): number {
-    return this.serves ? this.#applyLag.ms : 0;
+    return this.serves ? this.#state.applier.lag.ms : 0;
   }
 
   get leadsWithOldEntries(): boolean {
-    const { applier, stateMachine } = this.#state;
-    if (stateMachine.applied.term === this.term || applier.length === 0) return false;
-    return this.leads && applier.entries.first?.term !== this.term;
+    return this.#state.applier.hasOldEntries && this.leads;
   }
 
   get hasRecentMisses(): boolean {
@@ -284,7 +271,7 @@ export class Replica implements ReplicaView, StateEvents {
   tick(nowMs: number, pausedMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
-    this.#estimateLag(nowMs);
+    if (this.#state.applier.estimateLag(nowMs)) this.#node.onLagChanged();
     this.failures.forgetThrough(this.applied);
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
@@ -295,15 +282,6 @@ export class Replica implements ReplicaView, StateEvents {
     // This replica may be waiting for room in the memtable. A flush wakes only the replicas whose rows it wrote, so
     // every replica with pending work also wakes on each tick.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
-  }
-
-  #estimateLag(nowMs: number): void {
-    const wasLagging = this.#applyLag.ms > 0;
-    // A leader that is serving sets the pace, however long its commands take.
-    const setsPace = this.leads && this.stateMachine.applied.term === this.term;
-    if (this.serves && !setsPace) this.#applyLag.tick(this.#state.applier.entries, nowMs);
-    else this.#applyLag.reset();
-    if (wasLagging !== this.#applyLag.ms > 0) this.#node.onLagChanged();
   }
 
   // --- The Raft core
@@ -422,7 +400,6 @@ export class Replica implements ReplicaView, StateEvents {
     if (proposals.inLogCount > 0) coverageProbe("replica: snapshot hides the outcome of a proposal");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
-    this.#applyLag.reset();
     this.history.onKeyspaceReplaced();
     this.requests.onStateReplaced();
     this.#state.attach();
@@ -431,26 +408,6 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   // --- Corruption and stopping
-
-  /**
-   * Reads the unapplied entries from the WAL, a few at a time, and queues those up to `commit`. Returns what the Raft core
-   * needs in order to open the group. Call this once, before all else.
-   */
-  loadLog(last: Index, commit: Index): Pick<GroupStart, "entries" | "lastReleasedChange"> {
-    const { history, failures, keyspace } = this;
-    const uncommitted: Entry[] = [];
-    let lastReleasedChange: Index | undefined;
-    history.load(keyspace, this.stateMachine.applied);
-    for (const entry of unappliedEntriesOf(this.#node.log, keyspace, this.applied, last)) {
-      history.append(entry);
-      failures.onAppended(entry);
-      if (entry.index > commit) uncommitted.push(entry);
-      else this.onCommitted([entry]);
-      if (entry.index <= commit && entry.kind !== EntryKind.normal) lastReleasedChange = entry.index;
-    }
-    history.committed = commit;
-    return { entries: uncommitted, lastReleasedChange };
-  }
 
   /** The Raft core has opened the group. */
   opened(): void {

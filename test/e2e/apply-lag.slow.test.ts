@@ -1,0 +1,69 @@
+import { RespConnection } from "@sherd/client";
+import { expect, onTestFinished, test } from "vitest";
+import type { NodeStatus } from "../../packages/server/src/core/node/index.ts";
+import { TestCluster } from "../harness/cluster.ts";
+
+const WAIT = { timeout: 60_000, interval: 50 };
+/** The follower misses this much work, and then needs about as long to apply it. */
+const AWAY_MS = 8_000;
+/** The missed log is larger than what a follower keeps in memory. */
+const FILLER = "x".repeat(1024 * 1024);
+const FILLERS = 24;
+
+/** Returns three nodes with one shard. The follower `laggard` has stored its log, and is applying it. */
+async function withLaggard() {
+  const cluster = await TestCluster.start({ shards: 1, fixedLeaders: true });
+  const leader = await cluster.leaderOf(1);
+  const [laggard, current] = cluster.names.filter((name) => name !== leader) as [string, string];
+  const connect = (name: string): RespConnection => {
+    const { host, respPort } = cluster.node(name);
+    const connection = new RespConnection({ host, port: respPort });
+    onTestFinished(() => connection.destroy());
+    return connection;
+  };
+  const get = (name: string, route: string) =>
+    fetch(`http://${cluster.node(name).host}:${cluster.node(name).httpPort}/${route}`);
+  const shardOn = async (name: string) =>
+    ((await (await get(name, "status")).json()) as NodeStatus).groups.find(({ group }) => group === 1)!;
+
+  await cluster.kill(laggard);
+  const client = connect(leader);
+  for (const key of ["a", "b"])
+    await client.call(["ZADD", key, ...Array.from({ length: 3_000 }, (_, at) => [`${at}`, `${key}${at}`]).flat()]);
+  let unions = 0;
+  for (let fillers = 0, startMs = performance.now(); fillers < FILLERS; unions += 1) {
+    await Promise.all([client.call(["ZUNIONSTORE", "union", "2", "a", "b"]), client.call(["INCR", "unions"])]);
+    if (performance.now() - startMs < (fillers * AWAY_MS) / FILLERS) continue;
+    await client.call(["SET", "filler", FILLER]);
+    fillers += 1;
+  }
+  const { lastIndex } = await shardOn(leader);
+  cluster.spawn(laggard);
+  await expect
+    .poll(() => shardOn(laggard), WAIT)
+    .toSatisfy((shard) => shard.lastIndex >= lastIndex && shard.applyLagMs > 0);
+  const isLagging = async (): Promise<boolean> => (await shardOn(laggard)).applied < lastIndex;
+  return { cluster, leader, laggard, current, unions, connect, get, isLagging };
+}
+
+test.each(["current", "leader"] as const)(
+  "writes go on while a follower lags in applying and the node %s is killed",
+  async (victim) => {
+    const { cluster, laggard, unions, connect, get, isLagging, ...names } = await withLaggard();
+    const readiness = await get(laggard, "readyz");
+    expect([readiness.status, await readiness.text()]).toEqual([503, expect.stringContaining("apply-lag")]);
+
+    await cluster.kill(names[victim]);
+    const client = connect(laggard);
+    await expect.poll(() => client.call(["SET", "probe", "1"]), WAIT).toBe("OK");
+    expect(await isLagging()).toBe(true);
+
+    await expect.poll(async () => (await get(laggard, "readyz")).status, WAIT).toBe(200);
+    const { host, clusterPort } = cluster.node(laggard);
+    const local = new RespConnection({ host, port: clusterPort });
+    onTestFinished(() => local.destroy());
+    await local.call(["READONLY"]);
+    expect(await local.call(["GET", "unions"])).toEqual(new TextEncoder().encode(`${unions}`));
+  },
+  180_000,
+);
