@@ -4,7 +4,7 @@ import { type ClusterMap, placementsOf } from "sherd/core/replication/cluster";
 import type { SimNetwork } from "../network/index.ts";
 import type { SimHost } from "../node/index.ts";
 import type { World } from "../world/index.ts";
-import type { Report, Source } from "./observer.ts";
+import type { Source } from "./observer.ts";
 import type { FaultRecord } from "./record.ts";
 
 /** A healthy host's clocks stay within these bounds. */

@@ -122,18 +122,7 @@ export class GeneralRun {
     if (profile.leases) this.#leases = new LeaseOperator(world, hosts);
     if (options.workloads?.includes("availability") !== false)
       this.#availability = new AvailabilityCheck(cluster, intactHosts);
-    const mustSkip = (): boolean => this.#availability?.isSuspect === true;
-    const { network } = cluster;
-    this.#faults = new Faults({
-      world,
-      hosts,
-      network,
-      map: plan,
-      plan: profile.faults,
-      untilMs: FAULTS_MS_MAX,
-      only,
-      mustSkip,
-    });
+    this.#faults = this.#scheduleFaults(only);
 
     const { commands, archive, standby, eviction, pubsub, search, leases, sizes } = profile;
     const parts = {
@@ -151,6 +140,13 @@ export class GeneralRun {
     const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
     for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
       world.coverage.count(`run with ${what}`);
+  }
+
+  #scheduleFaults(only: RunOptions["onlyFaults"]): Faults {
+    const { world, hosts, cluster, profile } = this.#stage;
+    const mustSkip = (): boolean => this.#availability?.isSuspect === true;
+    const targets = { world, hosts, network: cluster.network, map: cluster.plan };
+    return new Faults({ ...targets, plan: profile.faults, untilMs: FAULTS_MS_MAX, only, mustSkip });
   }
 
   /** Eviction would remove their keys. */
