@@ -23,7 +23,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   "wrong time": { error: "CLUSTERDOWN The shard's time is being set back, because the clocks were ahead." },
   "no coordinator": { error: "CLUSTERDOWN The cluster has no coordinator yet" },
   "slots are moving": { error: "TRYAGAIN Slots are moving between shards" },
-  "pipeline forgotten": { error: "TRYAGAIN The command had to wait for the coordinator" },
+  "escalated write overtaken": { error: "TRYAGAIN The command had to wait for the coordinator" },
   "memory for replies in use": { error: "TRYAGAIN the node's memory for large replies is held by other clients" },
   "full disk": { error: "MISCONF The disk of node a is nearly full" },
   ceiling: { error: "OOM command not allowed when used memory > 'maxmemory'." },

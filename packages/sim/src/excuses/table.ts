@@ -45,7 +45,8 @@ const need = (kinds: Need["kinds"], at: Need["at"], withinMs = 0): Need => ({ ki
 
 const OUTAGE = [
   need("failure", "quorum", RECOVERY_MS),
-  need(["applying slow"], "leader", RECOVERY_MS),
+  need(["applying slow", "leader overloaded"], "leader", RECOVERY_MS),
+  need(["former leader lags"], "group"),
   need(["message lost", "clock drifting"], "group", RECOVERY_MS),
 ] as const;
 const PROXY_OUTAGE = [...OUTAGE, need("failure", "proxy", RECOVERY_MS)] as const;
@@ -54,6 +55,7 @@ const FULL_DISK = need(["disk full"], "leader", RECOVERY_MS);
 const CEILING = need(["ceiling exceeded"], "leader", GOSSIP_MS);
 const OLD_LEVEL = need(["level not raised", "no coordinator"], "group", GOSSIP_MS);
 const HANDOVER = need(["slots handed over"], "anywhere", RECOVERY_MS);
+const SMALL_PIPELINES = need(["small pipeline limit"], "anywhere");
 const SMALL_SESSIONS = need(["small session limits", "small reply limits"], "anywhere");
 const MISSED_MESSAGES = [need("failure", "group", RECOVERY_MS), need(["message lost"], "group", RECOVERY_MS)] as const;
 
@@ -104,8 +106,9 @@ const OF_NODES: Table = {
   "slots are moving": hidden(
     refusal(/^TRYAGAIN (Slots are moving|Some of the slots)/, "faults", need(["slots moving"], "anywhere"), HANDOVER),
   ),
-  "pipeline forgotten": hidden(
-    refusal(/^TRYAGAIN The command had to wait/, "faults", need(["small pipeline limit"], "anywhere")),
+  // The shard has forgotten the pipeline, or the node takes the refusal of a later write for a possible effect.
+  "escalated write overtaken": hidden(
+    refusal(/^TRYAGAIN The command had to wait/, "faults", SMALL_PIPELINES, OLD_LEVEL, FULL_DISK, CEILING),
   ),
   "memory for replies in use": hidden(
     refusal(/^TRYAGAIN the node's memory for large/, "faults", need(["small reply limits"], "anywhere")),
