@@ -13,7 +13,7 @@ import {
 } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import { Operator, RETRY_MS } from "./operator.ts";
-import type { ProfileKind } from "./profiles.ts";
+import type { ProfileKind } from "./profile-kind.ts";
 import { RivalOperators } from "./rival-operators.ts";
 import type { Random, World } from "./world/index.ts";
 

@@ -2,7 +2,7 @@
 
 import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
-import type { ProfileKind } from "./profiles.ts";
+import type { ProfileKind } from "./profile-kind.ts";
 import type { Random } from "./world/index.ts";
 
 /** The time between two targeted faults. */

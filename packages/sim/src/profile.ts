@@ -15,7 +15,8 @@ import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
 import type { Sizes } from "./node/index.ts";
 import { drawFaults, drawNetwork } from "./profile-faults.ts";
-import { PROFILES, type ProfileKind, WITH_MEMBERS } from "./profiles.ts";
+import type { ProfileKind } from "./profile-kind.ts";
+import { PROFILES, WITH_MEMBERS } from "./profiles.ts";
 import { forSearch } from "./search/limits.ts";
 import type { Random } from "./world/index.ts";
 

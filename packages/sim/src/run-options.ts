@@ -1,7 +1,7 @@
 import type { EngineKind } from "./engine/index.ts";
 import type { ScenarioName } from "./lost-quorum/index.ts";
 import type { Sabotage } from "./node/index.ts";
-import type { ProfileKind } from "./profiles.ts";
+import type { ProfileKind } from "./profile-kind.ts";
 import type { WorkloadNames } from "./workload/index.ts";
 import type { World } from "./world/index.ts";
 

@@ -2,7 +2,7 @@
 
 import { FlushJob } from "sherd/core/storage/store";
 import type { Sabotage } from "../node/index.ts";
-import type { ProfileKind } from "../profiles.ts";
+import type { ProfileKind } from "../profile-kind.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 export const SLOW_FLUSH_MS = 100;

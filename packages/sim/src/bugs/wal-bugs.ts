@@ -2,7 +2,7 @@ import { concatBytes } from "sherd/core/base";
 import { encodePosition } from "sherd/core/storage/wal";
 import { BLOCK_BYTES, isSegment, POSITION_PATH } from "../disk/index.ts";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
-import type { ProfileKind } from "../profiles.ts";
+import type { ProfileKind } from "../profile-kind.ts";
 import type { Bug } from "./bug.ts";
 import { logLosesLastEntry, paddingOverwritesFrames } from "./log-bugs.ts";
 

@@ -8,7 +8,8 @@ import { type FaultStep, Faults } from "../faults/index.ts";
 import { LeaseOperator } from "../lease-operator.ts";
 import { Members } from "../members.ts";
 import { drawProfile, type Profile } from "../profile.ts";
-import { PROFILES, type ProfileKind } from "../profiles.ts";
+import type { ProfileKind } from "../profile-kind.ts";
+import { PROFILES } from "../profiles.ts";
 import { Proxies } from "../proxy/index.ts";
 import { PubSubWorkload } from "../pubsub/index.ts";
 import { Recovery } from "../recovery.ts";
@@ -42,6 +43,14 @@ function refereeOf(cluster: Cluster, { sizes }: Profile): Referee {
   const referee = new Referee(cluster, sizes);
   for (const host of [...cluster.hosts, ...cluster.spares]) host.referee = referee;
   return referee;
+}
+
+/** Names the workloads and operators that a run has. */
+function describeParts(profile: Profile, operators: Readonly<Record<string, boolean>>): string[] {
+  const { commands, archive, standby, eviction, pubsub, search, leases, sizes } = profile;
+  const parts = { commands, archive, standby, eviction, pubsub, search, leases, ...operators };
+  const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
+  return drawn.map(([name]) => name);
 }
 
 /** See `RunResult`. */
@@ -124,21 +133,8 @@ export class GeneralRun {
       this.#availability = new AvailabilityCheck(cluster, intactHosts);
     this.#faults = this.#scheduleFaults(only);
 
-    const { commands, archive, standby, eviction, pubsub, search, leases, sizes } = profile;
-    const parts = {
-      commands,
-      archive,
-      standby,
-      eviction,
-      pubsub,
-      search,
-      leases,
-      moves,
-      proxies,
-      members: changesMembers,
-    };
-    const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
-    for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
+    const parts = describeParts(profile, { moves, proxies, members: changesMembers });
+    for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...parts])
       world.coverage.count(`run with ${what}`);
   }
 

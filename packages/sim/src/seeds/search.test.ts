@@ -12,7 +12,7 @@ const coverage = new Coverage();
 coverage.count("the case");
 const REACHED = { coverage };
 const PASSED = { hash: "", violation: undefined, virtualMs: 0, operations: 0, undecided: 0 };
-const MISSED = { ...PASSED, coverage: new Coverage(), faults: [], lastEvents: [], history: [] };
+const MISSED = { ...PASSED, coverage: new Coverage(), faults: [], pauses: [], lastEvents: [], history: [] };
 
 /** A regression run whose seeds have the given results. All other seeds pass without reaching the case. */
 const goalWith = (results: Record<number, Partial<RunResult>>): Goal => ({
