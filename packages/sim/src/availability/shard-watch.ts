@@ -7,8 +7,7 @@ import type { Gap } from "./pauses.ts";
 import { Probe } from "./probe.ts";
 import { excusesOf, SECONDS, SERVES, SUSPECT_MS, WAIT_MS_MAX } from "./verdict.ts";
 
-/** A node resends a lost write after 2 s, so two losses would use up the bound. The probe then resends it itself. */
-const RESEND_AFTER_LOSS_MS = 1_000;
+const CAUSES_SHOWN = 40;
 
 /** A write that is repeated through one host until the shard serves it. */
 interface Write {
@@ -62,7 +61,6 @@ export class ShardWatch {
       }
       write.groups.add(handovers.ownerOf(write.slot));
       if (world.nowMs - write.sinceMs >= WAIT_MS_MAX) this.#judge(probe, write);
-      if (this.#mayBeLost(probe)) probe.hangUp();
       if (probe.sentMs === undefined) probe.send(write.slot);
     }
   }
@@ -95,19 +93,11 @@ export class ShardWatch {
     this.#endGap();
   }
 
-  #mayBeLost({ sentMs, host }: Probe): boolean {
-    const { world, evidence } = this.#cluster;
-    if (sentMs === undefined || world.nowMs - sentMs < RESEND_AFTER_LOSS_MS) return false;
-    return evidence
-      .causesOf({ group: this.#group, host: host.name, fromMs: sentMs, untilMs: world.nowMs })
-      .some(({ kind }) => kind === "message lost");
-  }
-
   #judge({ host, lastError, sentMs }: Probe, { sinceMs, groups }: Write): void {
     const { evidence, world } = this.#cluster;
     const { nowMs } = world;
     if (this.#isExcused(host, groups, WAIT_MS_MAX)) return;
-    const causes = evidence.during({ fromMs: sinceMs, untilMs: nowMs }).filter(({ kind }) => kind !== "message lost");
+    const causes = evidence.during({ fromMs: sinceMs, untilMs: nowMs }).slice(-CAUSES_SHOWN);
     const lines = [
       `A write to group ${[...groups].join(" or ")} through ${host.name} has waited since ${Math.round(sinceMs)} ms.`,
       ...(sentMs === undefined ? [] : [`It was last sent at ${Math.round(sentMs)} ms.`]),

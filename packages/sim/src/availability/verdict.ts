@@ -60,7 +60,7 @@ function faultyLinksTo(
 ): Cause[] {
   const faults = record
     .during({ fromMs, untilMs })
-    .filter(({ kind, place }) => place.to !== undefined && failsItsPlace(kind))
+    .filter(({ kind, place }) => place.to !== undefined && (failsItsPlace(kind) || kind === "message lost"))
     .filter((cause) => cause.kind !== "link cut" || cause.fromMs + LINK_TIMEOUT_MS >= fromMs);
   return leaders.flatMap((leading) => {
     const { host: leader, group } = leading.place;
