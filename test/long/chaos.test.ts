@@ -1,5 +1,7 @@
-/** A short `npm run chaos` passes, and detects a single falsified reply. */
+/** A short `npm run chaos` passes, and detects a single falsified reply and an outage without a fault. */
 import { rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { FaultyBuild } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import type { Caller } from "../../packages/chaos/src/clients/index.ts";
 import { MARGIN_MS } from "../../packages/chaos/src/limits.ts";
@@ -63,6 +65,47 @@ test(
     const said = report(OPTIONS, result).join("\n");
     expect(said).toContain("SEED 127 FAILED: every key is linearizable");
     expect(said).toContain(result.kept);
+  },
+  MS_MAX,
+);
+
+/** Each replica's process sleeps when it applies `SET hang`. That is less than the 10 s after which a node exits. */
+const HANGS = {
+  find: "function defineCommand(family, declaration) {",
+  replace: `function defineCommand(family, declaration) {
+    if (declaration.name === "set") {
+      const original = declaration;
+      declaration = { ...original, run(context, slot, args) {
+        if (args.some((arg) => new TextDecoder().decode(arg) === "hang"))
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 9_000);
+        return original.run(context, slot, args);
+      } };
+    }`,
+};
+
+test(
+  "an outage that no fault explains fails the run",
+  async () => {
+    const faulty = new FaultyBuild(HANGS);
+    onTestFinished(() => faulty.dispose());
+    let caller: Caller | undefined;
+    let hung: () => void = () => {};
+    const until = new Promise<void>((resolve) => {
+      hung = resolve;
+    });
+    // The clients go on while the leader hangs, and then its followers.
+    const hang = (): void => void Promise.all([caller?.call("hang", ["SET", "hang", "1"]), sleep(20_000)]).then(hung);
+    const result = await run(
+      { ...OPTIONS, rounds: 1 },
+      {
+        print: (line) => void (line.endsWith("no more faults") && hang()),
+        wrapCaller: (one, at) => (at === 1 ? (caller = one) : one),
+        until,
+        cli: faulty.cli,
+      },
+    );
+    expect(result.failure).toMatchObject({ invariant: "a shard with a working quorum accepts writes" });
+    expect(result.unexplained.map(({ invariant }) => invariant)).toContain("every error has a cause");
   },
   MS_MAX,
 );

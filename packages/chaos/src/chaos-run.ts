@@ -1,10 +1,12 @@
 import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe } from "@sherd/sim/checkers";
+import { describeCause, FaultRecord } from "@sherd/sim/evidence";
 import { type Random, Violation } from "@sherd/sim/world";
 import { ProcessCluster, SherdProcess } from "@sherd/testkit";
 import { type Caller, ClusterCaller, ForwardedCaller, ioredis, routed } from "./clients/index.ts";
 import { Environment } from "./environment/index.ts";
+import { ClusterWatch, describeStalls, Referee, unexplainedOutage } from "./evidence/index.ts";
 import { FaultInjector, type FaultKind, type InjectedFault, NodeSupervisor, schedule } from "./faults/index.ts";
 import { CLIENTS_STOP_MS_MAX, FINAL_READS_MS_MAX, RECOVERY_MS_MAX, VERIFY_MS_MAX } from "./limits.ts";
 import type { ChaosOptions } from "./options.ts";
@@ -13,6 +15,7 @@ import {
   type Gap,
   Gaps,
   KeyPool,
+  Probes,
   Recorder,
   readKeys,
   shardSlots,
@@ -26,6 +29,8 @@ export interface TestHooks {
   readonly wrapCaller?: (caller: Caller, at: number) => Caller;
   /** Keeps the clients running after the faults until this promise resolves. */
   readonly until?: Promise<void>;
+  /** The executable of the nodes, such as a `FaultyBuild`. */
+  readonly cli?: string;
 }
 
 /** Client kinds, assigned round-robin: following redirections, relying on forwarding, and third-party (ioredis). */
@@ -37,10 +42,16 @@ const REPLY_TIMEOUTS_MS = [3_000, 15_000] as const;
  * few enough for the checkers.
  */
 const THINK_MS = [1, 25] as const;
+/** An error without a cause tends to befall every client. */
+const UNEXPLAINED_ERRORS_MAX = 10;
 
 /** The cluster, clients and faults of one run. Each phase of the run, including cleanup, is a method. */
 export class ChaosRun {
-  readonly recorder: Recorder = new Recorder();
+  readonly recorder: Recorder;
+  readonly referee: Referee;
+  readonly #record: FaultRecord = new FaultRecord();
+  readonly #names: readonly string[];
+  readonly #unexplainedErrors: Violation[] = [];
   readonly #options: ChaosOptions;
   readonly #hooks: TestHooks & { readonly print: (line: string) => void };
   readonly #random: Random;
@@ -52,7 +63,9 @@ export class ChaosRun {
   #cluster: ProcessCluster | undefined;
   #nodes: NodeSupervisor | undefined;
   #faults: FaultInjector | undefined;
+  #watch: ClusterWatch | undefined;
   #gaps: Gaps | undefined;
+  #probes: Probes | undefined;
   #workers: Worker[] = [];
   #transactions: TransactionWorkers | undefined;
   #loops: Promise<void>[] = [];
@@ -70,6 +83,11 @@ export class ChaosRun {
     this.#random = random;
     this.#fail = fail;
     this.#failed = failed;
+    this.#names = Array.from({ length: options.nodes }, (_, at) => `node-${at + 1}`);
+    this.referee = new Referee(this.#record, this.#names, (violation) => {
+      if (this.#unexplainedErrors.length < UNEXPLAINED_ERRORS_MAX) this.#unexplainedErrors.push(violation);
+    });
+    this.recorder = new Recorder(this.referee);
   }
 
   get skipped(): readonly string[] {
@@ -84,10 +102,14 @@ export class ChaosRun {
     return this.#gaps?.longest ?? [];
   }
 
+  get stalls(): string {
+    return describeStalls(this.#record);
+  }
+
   /** Sets up the environment, and starts the nodes and the clients. */
   async setUp(): Promise<void> {
     const { nodes: count, shards, replicas, faults } = this.#options;
-    const names = Array.from({ length: count }, (_, at) => `node-${at + 1}`);
+    const names = this.#names;
     this.#preparing = Environment.prepare({
       prefix: `shc${process.pid.toString(36)}`,
       names,
@@ -107,6 +129,7 @@ export class ChaosRun {
           ? environment.disk.path
           : join(cluster.directory, "data"),
       runner: (name) => environment.runner(name),
+      cli: () => this.#hooks.cli,
     });
     this.#cluster = cluster;
     const nodes = new NodeSupervisor(
@@ -116,6 +139,9 @@ export class ChaosRun {
     );
     this.#nodes = nodes;
     await nodes.startAll();
+    this.#failed.throwIfAborted();
+    this.#watch = new ClusterWatch(cluster, this.#record, () => this.recorder.nowMs);
+    await this.#watch.start(() => this.referee.settle(this.recorder.nowMs), this.#fail);
     this.#print(`${count} nodes, ${shards} shards of ${replicas} replicas, seed ${this.#options.seed}`);
     for (const what of this.#skipped) this.#print(`SKIPPED ${what}`);
     await this.#startClients(nodes);
@@ -129,6 +155,7 @@ export class ChaosRun {
     const faults = new FaultInjector(
       nodes,
       environment,
+      this.#record,
       () => this.recorder.nowMs,
       (line) => this.#print(line),
     );
@@ -176,6 +203,7 @@ export class ChaosRun {
     gaps.end(this.recorder.nowMs);
     for (const worker of this.#workers) worker.stop();
     this.#transactions?.stop();
+    this.#probes?.stop();
     await this.#within(Promise.all(this.#loops), CLIENTS_STOP_MS_MAX, () => {
       const open = this.recorder.open.map((operation) => `\n  ${describe(operation)} of ${operation.key}`);
       const what = `${open.length} requests have no reply ${CLIENTS_STOP_MS_MAX} ms after the last was sent:${open.join("")}`;
@@ -201,6 +229,16 @@ export class ChaosRun {
       over.abort();
       for (const caller of callers) caller.close();
     }
+  }
+
+  /** Returns the outages and errors that no fault explains. Call it when the clients have stopped. */
+  async findUnexplained(): Promise<Violation[]> {
+    await must(this.#watch).stop();
+    this.referee.settle();
+    const outages = must(this.#gaps).overlong.flatMap(
+      ({ shard, fromMs, ms }) => unexplainedOutage(this.#record, shard + 1, { fromMs, untilMs: fromMs + ms }) ?? [],
+    );
+    return [...outages, ...this.#unexplainedErrors];
   }
 
   /** Throws a `Violation` unless `sherd cluster verify` succeeds. */
@@ -232,7 +270,9 @@ export class ChaosRun {
   async clean(keep: boolean, broken: readonly BrokenHistory[]): Promise<string | undefined> {
     for (const worker of this.#workers) worker.close();
     this.#transactions?.close();
+    this.#probes?.close();
     await this.#nodes?.close();
+    await this.#watch?.stop();
     const environment = await this.#preparing;
     const cluster = this.#cluster;
     try {
@@ -248,6 +288,8 @@ export class ChaosRun {
   #writeFindings(cluster: ProcessCluster, broken: readonly BrokenHistory[]): void {
     const faults = this.injected.map((one) => JSON.stringify(one)).join("\n");
     writeFileSync(join(cluster.directory, "faults.jsonl"), `${faults}\n`);
+    const causes = this.#record.during({ fromMs: 0, untilMs: Number.POSITIVE_INFINITY }).map(describeCause);
+    writeFileSync(join(cluster.directory, "evidence.txt"), `${causes.join("\n")}\n`);
     for (const { key, lines } of broken) {
       writeFileSync(join(cluster.directory, `history-${key.replace(":", "-")}.txt`), `${lines.join("\n")}\n`);
     }
@@ -282,7 +324,8 @@ export class ChaosRun {
       this.#loops.push(worker.run());
     }
     this.#transactions = new TransactionWorkers(workload, this.#random.stream("transactions"));
-    this.#loops.push(this.#transactions.run());
+    this.#probes = new Probes(workload, this.#random.stream("probes"));
+    this.#loops.push(this.#transactions.run(), this.#probes.run());
     for (const loop of this.#loops) loop.catch((error: unknown) => this.#fail(error as Error));
   }
 

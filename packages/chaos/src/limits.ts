@@ -2,7 +2,9 @@
 
 /** Time for a started node to become ready: to recover, find its peers and learn the leaders, even on a busy host. */
 export const NODE_READY_MS_MAX = 60_000;
-/** After the last fault, every shard must acknowledge a write within this time. This is the test's liveness check. */
+/** A shard must acknowledge a write within this time once one of its quorums has worked for that long. */
+export const WAIT_MS_MAX = 5_000;
+/** After the last fault, every shard must acknowledge a write within this time, even if the host stalls. */
 export const RECOVERY_MS_MAX = 30_000;
 /** Time for the clients to stop. It exceeds the longest client timeout plus one retry. */
 export const CLIENTS_STOP_MS_MAX = 40_000;

@@ -10,6 +10,8 @@ export function report(options: ChaosOptions, result: ChaosResult): string[] {
   lines.push(`outcomes    ${list(result.counts)}`);
   lines.push(`reasons     ${list(result.reasons)}`);
   lines.push(`faults      ${list(faultCounts(result.injected))}`);
+  lines.push(`stalls      ${result.stalls}`);
+  lines.push(`excused     ${list(result.excused)}`);
   for (const [shard, gap] of result.longestGaps.entries()) {
     const during = faultsDuring(result.injected, gap).join("; ") || "no fault";
     const at = `at ${(gap.fromMs / 1000).toFixed(1)} s`;
@@ -34,6 +36,7 @@ function verdict(options: ChaosOptions, result: ChaosResult): string[] {
     return ["", `seed ${options.seed}: ${outcome}`];
   }
   const lines = ["", `SEED ${options.seed} FAILED: ${failure.message}`];
+  for (const other of result.unexplained) if (other !== failure) lines.push("", `ALSO: ${other.message}`);
   for (const { key, at, lines: history } of verdicts?.broken ?? []) {
     const from = Math.max(0, at - HISTORY_SHOWN / 2);
     lines.push("", `${key} (start .. end in ms; ! marks operations that cannot be linearized):`);

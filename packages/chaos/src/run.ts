@@ -19,6 +19,12 @@ export interface ChaosResult {
   readonly reasons: ReadonlyMap<string, number>;
   readonly injected: readonly InjectedFault[];
   readonly longestGaps: readonly Gap[];
+  /** The outages and the first errors that no fault explains. */
+  readonly unexplained: readonly Violation[];
+  /** The number of errors that a fault explains, by their excuse. */
+  readonly excused: ReadonlyMap<string, number>;
+  /** Describes the measured stalls of the host, which count as faults. */
+  readonly stalls: string;
   /** The requested faults that this host cannot inject. */
   readonly skipped: readonly string[];
   /** After a failure, the directory in which logs, data and histories were kept. */
@@ -45,11 +51,13 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
   const run = new ChaosRun(options, hooks, new Random(options.seed), fail, failed.signal);
   let recoveryMs: number | undefined;
   let verdicts: Verdicts | undefined;
+  let unexplained: readonly Violation[] = [];
   const runPhases = async (): Promise<void> => {
     await run.setUp();
     await run.injectFaults();
     recoveryMs = await run.awaitRecovery();
     await run.readAll();
+    unexplained = await run.findUnexplained();
     await run.compareReplicas();
     await run.stopNodes();
     hooks.print(`checking ${run.recorder.operations} operations`);
@@ -68,7 +76,7 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
   // Check the histories even after another failure, because they may reveal a further violation.
   if (!interrupted) verdicts ??= checkHistories(run.recorder);
   const broken: readonly BrokenHistory[] = verdicts?.broken ?? [];
-  const failure = (failed.signal.reason as Error | undefined) ?? broken[0]?.violation;
+  const failure = (failed.signal.reason as Error | undefined) ?? broken[0]?.violation ?? unexplained[0];
   const kept = await run.clean(failure !== undefined && !interrupted, broken);
   return {
     failure,
@@ -82,6 +90,9 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
     reasons: run.recorder.reasons,
     injected: run.injected,
     longestGaps: run.longestGaps,
+    unexplained,
+    excused: run.referee.excused,
+    stalls: run.stalls,
     skipped: run.skipped,
     kept,
   };

@@ -13,7 +13,7 @@ export { afterSeconds, closedLoop, type LoadResult } from "./closed-loop.ts";
 export { FaultyBuild, type Mistake } from "./faulty-build.ts";
 export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
-export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";
+export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, runQueueWaitMs, StealTime } from "./procfs.ts";
 export { ProxyProcess, type ProxyProcessOptions } from "./proxy-process.ts";
 export { printedPlan, SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";
 export { type LatencySummary, summarizeLatencies } from "./statistics.ts";

@@ -55,6 +55,17 @@ export function mainThreadCpuSeconds(processId: number = process.pid): number {
   return Number.parseInt(readFileSync(`${thread}/schedstat`, "utf8"), 10) / 1e9;
 }
 
+/** Returns how long a process's main thread has waited for a processor, or undefined if the system does not say. */
+export function runQueueWaitMs(processId: number): number | undefined {
+  try {
+    return Number(readFileSync(`/proc/${processId}/schedstat`, "utf8").split(" ")[1]) / 1e6;
+  } catch (error) {
+    // The process may also have just exited.
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
+
 function cpuSecondsIn(statFile: string): number {
   const fields = readFileSync(statFile, "utf8").split(") ")[1]?.split(" ") ?? [];
   return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND;

@@ -1,13 +1,21 @@
 import { ClientError, RespError, type RespValue } from "@sherd/client";
+import { outcomeOf } from "@sherd/sim/excuses";
 import { Violation } from "@sherd/sim/world";
+import { type Symptom, symptomOf } from "./symptoms.ts";
+
+/** An attempt without a result. */
+export interface FailedAttempt {
+  /** `refused`: the attempt had no effect and never will. `unknown`: it may have taken effect, or still may. */
+  readonly outcome: "refused" | "unknown";
+  readonly why: string;
+  /** What a fault must explain. It is missing if the test has closed the connection itself. */
+  readonly symptom?: Symptom | undefined;
+  /** The node that the client used, if it knows that. */
+  readonly host?: string | undefined;
+}
 
 /** The result of one attempt of a command. */
-export type AttemptResult =
-  | { readonly outcome: "done"; readonly value: Value }
-  /** The attempt had no effect and never will. */
-  | { readonly outcome: "refused"; readonly why: string }
-  /** The attempt may have taken effect, or still may. */
-  | { readonly outcome: "unknown"; readonly why: string };
+export type AttemptResult = { readonly outcome: "done"; readonly value: Value } | FailedAttempt;
 
 /** The replies that the workload's commands can get. */
 export type Value = string | number | null | readonly (string | null)[];
@@ -23,15 +31,11 @@ export interface Caller {
   close(): void;
 }
 
-/** Errors with which the server guarantees that the command had no effect. */
-const REFUSED_KINDS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF"]);
-
-/** Classifies an error reply by its prefix. An unexpected prefix is a bug in the server or in this program. */
-export function classifyError(text: string): AttemptResult {
-  const [kind] = text.split(" ") as [string];
-  if (kind === "INDETERMINATE") return { outcome: "unknown", why: kind };
-  if (REFUSED_KINDS.has(kind)) return { outcome: "refused", why: kind };
-  throw new Violation("only expected errors are returned", text);
+/** Throws for an error that no fault can cause. Whether a fault has caused this one is judged later. */
+export function classifyError(error: string): FailedAttempt {
+  const outcome = outcomeOf(error, ["faults"]);
+  if (outcome === undefined) throw new Violation("only expected errors are returned", error);
+  return { outcome, why: error.split(" ")[0] as string, symptom: { error } };
 }
 
 export function classifyReply(reply: RespValue): AttemptResult {
@@ -47,8 +51,11 @@ function bulk(reply: RespValue): string | null {
   throw new Violation("replies match their commands", `a command got the reply ${JSON.stringify(reply)}`);
 }
 
-export function classifyClientError(error: unknown): AttemptResult {
+export function classifyClientError(error: unknown): FailedAttempt {
   if (!(error instanceof ClientError)) throw error;
   if (error.code === "SHERD_CLIENT_PROTOCOL") throw new Violation("nodes speak RESP", error.message);
-  return { outcome: error.outcome === "unknown" ? "unknown" : "refused", why: error.code };
+  const symptom = symptomOf(error);
+  if (symptom === undefined && error.code !== "SHERD_CLIENT_CLOSED")
+    throw new Violation("only expected errors are returned", error.message);
+  return { outcome: error.outcome === "unknown" ? "unknown" : "refused", why: error.code, symptom };
 }

@@ -17,6 +17,7 @@ export class ForwardedCaller implements Caller {
   readonly #replyTimeoutMs: number;
   readonly #tls: ConnectionOptions | undefined;
   #connection: RespConnection | undefined;
+  #nodeName: string | undefined;
   #inflight = 0;
 
   /** `nodes` returns the nodes' current addresses. */
@@ -29,11 +30,11 @@ export class ForwardedCaller implements Caller {
 
   async call(_key: string, args: readonly string[]): Promise<AttemptResult> {
     const connection = this.#open();
+    const host = this.#nodeName;
     this.#inflight += 1;
     try {
-      return classifyReply(await connection.call(args));
-    } catch (error) {
-      return classifyClientError(error);
+      const result = await connection.call(args).then(classifyReply, classifyClientError);
+      return result.outcome === "done" ? result : { ...result, host };
     } finally {
       this.#inflight -= 1;
     }
@@ -52,7 +53,8 @@ export class ForwardedCaller implements Caller {
     // Switch only when nothing is in flight. Pipelined commands keep their order only on a single connection.
     if (this.#inflight === 0 && this.#random.chance(MOVE_PROBABILITY)) this.close();
     if (this.#connection === undefined || (this.#connection.closed && this.#inflight === 0)) {
-      const { host, respPort } = this.#random.pick(this.#nodes());
+      const { name, host, respPort } = this.#random.pick(this.#nodes());
+      this.#nodeName = name;
       this.#connection = new RespConnection({
         host,
         port: respPort,

@@ -1,6 +1,8 @@
+import { Violation } from "@sherd/sim/world";
 import { Cluster, ReplyError } from "ioredis";
 import { classifyError, type Value } from "./caller.ts";
 import { type ClusterLibrary, CONNECT_TIMEOUT_MS, type Seed } from "./cluster-caller.ts";
+import { symptomOf } from "./symptoms.ts";
 
 /** Delay between attempts to reach any node of the cluster. */
 const RETRY_MS = 200;
@@ -40,8 +42,10 @@ export const ioredis: ClusterLibrary<Cluster> = {
       return { outcome: "done", value: (await cluster.call(name as string, ...args)) as Value };
     } catch (error) {
       if (error instanceof ReplyError) return classifyError((error as Error).message);
+      const symptom = symptomOf(error);
+      if (symptom === undefined) throw new Violation("only expected errors are returned", `ioredis: ${String(error)}`);
       // The errors of ioredis itself do not say whether the command was sent.
-      return { outcome: "unknown", why: `ioredis: ${(error as Error).message.split(".")[0]}` };
+      return { outcome: "unknown", why: `ioredis: ${(error as Error).message.split(".")[0]}`, symptom };
     }
   },
 

@@ -41,7 +41,7 @@ export interface Sample {
   readonly processes: Readonly<Record<string, ProcessSample>>;
   /** The completed steps of each workload since the start. */
   readonly progress: Counts;
-  /** What the clients have tolerated since the start, such as the errors of failovers. */
+  /** What the clients have tolerated since the start, such as evicted sessions. */
   readonly tolerated: Counts;
 }
 
@@ -52,7 +52,7 @@ export interface Restart extends ProcessUsage, DiskUsage {
   readonly name: string;
 }
 
-/** Lost data, or an error that no failover explains. */
+/** Lost data, or an error that no fault explains. */
 export interface Failure {
   readonly kind: "failure";
   readonly seconds: number;
@@ -63,6 +63,10 @@ export interface Failure {
 export interface End {
   readonly kind: "end";
   readonly seconds: number;
+  /** The number of incidents that a fault has explained, by their excuse. Any other one is a `Failure`. */
+  readonly excused?: Counts;
+  /** Describes the measured stalls of the host, which count as faults. */
+  readonly stalls?: string;
 }
 
 export type RunRecord = Start | Sample | Restart | Failure | End;

@@ -1,9 +1,11 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { FaultRecord } from "@sherd/sim/evidence";
 import { ProcessCluster, ProxyProcess, SherdProcess, sherd } from "@sherd/testkit";
+import { ClusterWatch, describeStalls, Referee } from "../evidence/index.ts";
 import { NODE_BUDGET_MIB } from "./gauges.ts";
-import { type Load, OUTAGE_MS_MAX, startLoad } from "./load/index.ts";
+import { type Load, type Monitor, OUTAGE_MS_MAX, startLoad } from "./load/index.ts";
 import { diskUsage, metricsOf, processUsage } from "./measure.ts";
 import { ARCHIVER, PROXY, type ProcessSample, RESTARTED_NODE, type RunRecord } from "./records.ts";
 
@@ -27,35 +29,48 @@ class Run {
   readonly #samplesPath: string;
   readonly #archive: string;
   readonly #startedMs = performance.now();
+  readonly #faults = new FaultRecord();
+  readonly #referee: Referee;
+  readonly #watch: ClusterWatch;
   #archiver: SherdProcess | undefined;
   #failures = 0;
+  readonly #nowMs = (): number => performance.now() - this.#startedMs;
 
   constructor(cluster: ProcessCluster, samplesPath: string) {
     this.#cluster = cluster;
     this.#samplesPath = samplesPath;
     this.#archive = join(cluster.directory, "backup");
+    this.#referee = new Referee(this.#faults, cluster.names, ({ message }) => this.#fail(message));
+    this.#watch = new ClusterWatch(cluster, this.#faults, this.#nowMs);
     // Unlike the nodes, the archiver would outlive this process.
     process.on("exit", () => void this.#archiver?.signal("SIGKILL"));
   }
 
   get #seconds(): number {
-    return Math.round(performance.now() - this.#startedMs) / 1_000;
+    return Math.round(this.#nowMs()) / 1_000;
   }
 
   async run(durationSeconds: number): Promise<void> {
     this.#record({ kind: "start", durationSeconds, nodeVersion: process.version });
     try {
       await this.#cluster.startAll();
+      const fail = (message: string): void => this.#fail(message);
+      await this.#watch.start(
+        () => this.#referee.settle(this.#nowMs()),
+        (error) => fail(String(error)),
+      );
       const proxy = await ProxyProcess.spawn(this.#cluster, { http: true });
       await proxy.ready;
-      const address = { host: proxy.host, respPort: proxy.port };
-      const load = await startLoad(this.#cluster.file.nodes, address, (message) => this.#fail(message));
+      const address = { name: PROXY, host: proxy.host, respPort: proxy.port };
+      const monitor: Monitor = { nowMs: this.#nowMs, note: (sighting) => this.#referee.note(sighting), fail };
+      const load = await startLoad(this.#cluster.file.nodes, address, monitor);
       await this.#restartArchiver();
       await this.#observe(load, proxy, durationSeconds);
       await this.#finish(load);
     } catch (error) {
       this.#fail((error as Error).stack ?? String(error));
     }
+    await this.#watch.stop();
     await this.#stopArchiver("SIGKILL");
     await this.#cluster.killRunning();
   }
@@ -85,7 +100,10 @@ class Run {
     if (code !== 0) this.#fail(`the archive failed its verification: ${output}`);
     const exception = this.#cluster.loggedException();
     if (exception !== undefined) this.#fail(`a command threw an exception: ${exception}`);
-    this.#record({ kind: "end", seconds: this.#seconds });
+    await this.#watch.stop();
+    this.#referee.settle();
+    const excused = Object.fromEntries(this.#referee.excused);
+    this.#record({ kind: "end", seconds: this.#seconds, excused, stalls: describeStalls(this.#faults) });
   }
 
   async #sample({ progress, tolerated }: Load, proxy: ProxyProcess): Promise<void> {

@@ -41,7 +41,7 @@ const sample = (seconds: number) => ({
   seconds,
   processes: { "node-1": usage(seconds), "node-3": usage(seconds), archiver: usage(seconds), proxy: usage(seconds) },
   progress: { stream: seconds, "renewed sessions": 200 * seconds },
-  tolerated: { TRYAGAIN: 7, "evicted session": 3 },
+  tolerated: { "evicted session": 3 },
 });
 const restart = (name: string, seconds: number) => ({ kind: "restart" as const, name, seconds, ...usage(seconds) });
 

@@ -19,12 +19,13 @@ export interface Finding {
 
 const format = (values: readonly number[], unit = ""): string =>
   `${values.map((value) => Number(value.toFixed(1))).join(", ")} ${unit}`.trim();
+const remark = (subject: string, measured: string): Finding => ({ subject, measured, fault: undefined });
 const highest = (points: readonly Point[]): number => Math.max(...points.map(({ value }) => value));
 
 /** The run has passed if no finding has a fault. */
 export function judge(records: readonly RunRecord[]): Finding[] {
   const history = new History(records);
-  const isComplete = records.some(({ kind }) => kind === "end");
+  const end = records.find((record) => record.kind === "end");
   return [
     ...history.names.flatMap((name) => [
       ...gaugesOf(name).map((gauge) => judgeSeries(history, name, gauge, history.readings(name, gauge))),
@@ -35,6 +36,8 @@ export function judge(records: readonly RunRecord[]): Finding[] {
       ),
     ]),
     ...judgeWorkloads(history),
+    ...Object.entries(end?.excused ?? {}).map(([name, count]) => remark(`explained by a fault: ${name}`, `${count}`)),
+    ...(end?.stalls === undefined ? [] : [remark("stalls of the host", end.stalls)]),
     ...records
       .filter((record) => record.kind === "failure")
       .map(({ seconds, message }) => ({
@@ -45,7 +48,7 @@ export function judge(records: readonly RunRecord[]): Finding[] {
     {
       subject: "run",
       measured: format([history.endSeconds / 60], "minutes"),
-      fault: isComplete ? undefined : "has not finished",
+      fault: end === undefined ? "has not finished" : undefined,
     },
   ];
 }
@@ -104,11 +107,6 @@ function judgeWorkloads(history: History): Finding[] {
       measured: `${evicted} of ${renewed}`,
       fault: evicted < EVICTED_SESSIONS_SHARE_MAX * renewed ? undefined : "eviction does not explain so many",
     },
-    ...Object.entries(tolerated).map(([name, count]) => ({
-      subject: `tolerated: ${name}`,
-      measured: `${count}`,
-      fault: undefined,
-    })),
   ];
 }
 

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { FaultRecord } from "@sherd/sim/evidence";
 import { DISK_RESERVE_BYTES } from "sherd/core/base";
 import type { Environment, Namespaces, SmallDisk } from "../environment/index.ts";
+import { causesOf } from "./causes.ts";
 import type { NodeSupervisor } from "./node-supervisor.ts";
 import { describeFault, type Fault, type Round } from "./schedule.ts";
 
@@ -17,17 +19,25 @@ export interface InjectedFault {
   untilMs: number;
 }
 
-/** Injects faults and heals them. */
+/** Injects faults, heals them, and adds them to a record. */
 export class FaultInjector {
   readonly #nodes: NodeSupervisor;
   readonly #environment: Environment;
+  readonly #record: FaultRecord;
   readonly #nowMs: () => number;
   readonly #print: (line: string) => void;
   readonly injected: InjectedFault[] = [];
 
-  constructor(nodes: NodeSupervisor, environment: Environment, nowMs: () => number, print: (line: string) => void) {
+  constructor(
+    nodes: NodeSupervisor,
+    environment: Environment,
+    record: FaultRecord,
+    nowMs: () => number,
+    print: (line: string) => void,
+  ) {
     this.#nodes = nodes;
     this.#environment = environment;
+    this.#record = record;
     this.#nowMs = nowMs;
     this.#print = print;
   }
@@ -45,10 +55,13 @@ export class FaultInjector {
     const injected: InjectedFault = { fault, fromMs: this.#nowMs(), untilMs: Number.POSITIVE_INFINITY };
     this.injected.push(injected);
     this.#print(describeFault(fault));
+    const causes = causesOf(fault, this.#nodes.names);
+    for (const cause of causes) this.#record.add(...cause, injected.fromMs);
     try {
       await this.#inject(fault, () => pause(fault.forMs, stop));
     } finally {
       injected.untilMs = this.#nowMs();
+      for (const cause of causes) this.#record.end(...cause, injected.untilMs);
     }
   }
 

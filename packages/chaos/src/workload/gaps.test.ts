@@ -15,6 +15,16 @@ test("the longest time without an acknowledged write is tracked until the end of
   ]);
 });
 
+test("every gap of more than 5 s is kept, also the last one", () => {
+  const gaps = new Gaps(1, 0);
+  for (const endedMs of [5_000, 12_000, 12_100]) gaps.acknowledged(0, 0, endedMs);
+  gaps.end(18_000);
+  expect(gaps.overlong).toEqual([
+    { shard: 0, fromMs: 5_000, ms: 7_000 },
+    { shard: 0, fromMs: 12_100, ms: 5_900 },
+  ]);
+});
+
 test("writeSince resolves only for a write that began at or after the given time", async () => {
   const gaps = new Gaps(1, 0);
   let resolved = 0;

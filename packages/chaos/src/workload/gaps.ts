@@ -1,10 +1,14 @@
+import { WAIT_MS_MAX } from "../limits.ts";
+
 export interface Gap {
   readonly fromMs: number;
   readonly ms: number;
 }
 
-/** Tracks each shard's longest time without an acknowledged write, and lets callers wait for the next write. */
+/** Tracks each shard's times without an acknowledged write, and lets callers wait for the next write. */
 export class Gaps {
+  /** The gaps that need an explanation. */
+  readonly overlong: (Gap & { readonly shard: number })[] = [];
   readonly #lastMs: number[];
   readonly #longest: Gap[];
   readonly #waiting = new Map<number, { readonly sinceMs: number; readonly resolve: () => void }[]>();
@@ -45,6 +49,7 @@ export class Gaps {
     const fromMs = this.#lastMs[shard] as number;
     const longest = this.#longest[shard] as Gap;
     if (nowMs - fromMs > longest.ms) this.#longest[shard] = { fromMs, ms: nowMs - fromMs };
+    if (nowMs - fromMs > WAIT_MS_MAX) this.overlong.push({ shard, fromMs, ms: nowMs - fromMs });
     this.#lastMs[shard] = nowMs;
   }
 

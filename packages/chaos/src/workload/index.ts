@@ -13,6 +13,7 @@
 export { Random } from "@sherd/sim/world";
 export { type Gap, Gaps } from "./gaps.ts";
 export { KeyPool } from "./key-pool.ts";
+export { Probes } from "./probes.ts";
 export { readKeys } from "./read-keys.ts";
 export { Recorder } from "./recorder.ts";
 export { shardSlots } from "./shard-slots.ts";

@@ -39,6 +39,7 @@ async function readKey(
       return;
     }
     recorder.end(operation, result.outcome, `${caller.kind} ${result.why}`);
+    recorder.noteFailure(result, operation.beganMs);
     await sleep(BACK_OFF_MS);
   }
 }

@@ -1,4 +1,6 @@
 import { Histories, type Operation, type Outcome, type PlannedOperation } from "@sherd/sim/checkers";
+import type { FailedAttempt } from "../clients/index.ts";
+import type { Referee } from "../evidence/index.ts";
 
 /** Records the operations of all clients, as one history per key. */
 export class Recorder {
@@ -6,8 +8,11 @@ export class Recorder {
   readonly #histories: Histories;
   readonly #counts = new Map<string, number>();
   readonly #reasons = new Map<string, number>();
+  /** It checks that a fault explains each error. A test that keeps no record of its faults has none. */
+  readonly referee: Referee | undefined;
 
-  constructor() {
+  constructor(referee?: Referee) {
+    this.referee = referee;
     let moments = 0;
     this.#histories = new Histories(
       () => this.nowMs,
@@ -57,6 +62,12 @@ export class Recorder {
     this.#histories.end(operation, outcome);
     add(this.#counts, `${operation.kind} ${outcome}`);
     if (why !== undefined) add(this.#reasons, `${outcome}: ${why}`);
+  }
+
+  /** Call when an attempt has failed. `shard` counts from 0, and without it the attempt needed all groups. */
+  noteFailure({ symptom, host }: FailedAttempt, fromMs: number, shard?: number): void {
+    const groups = shard === undefined ? undefined : [shard + 1];
+    if (symptom !== undefined) this.referee?.note({ ...symptom, host, groups, fromMs, untilMs: this.nowMs });
   }
 
   /** Counts an event of a workload that keeps its own history. */

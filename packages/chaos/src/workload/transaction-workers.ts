@@ -1,5 +1,7 @@
+import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, RespError, type RespValue } from "@sherd/client";
+import { needsExcuse } from "@sherd/sim/excuses";
 import {
   type Exchange,
   Failure,
@@ -82,6 +84,7 @@ class TransactionWorker {
   readonly #random: Random;
   readonly #dependencies: Dependencies;
   #connection: RespConnection | undefined;
+  #nodeName: string | undefined;
   #isClosed = false;
 
   constructor(client: TransactionClient, random: Random, dependencies: Dependencies) {
@@ -107,7 +110,8 @@ class TransactionWorker {
   async #connect(): Promise<void> {
     if (this.#random.chance(MOVE_PROBABILITY)) this.#connection?.destroy();
     while (this.#connection?.closed !== false && !this.#isClosed) {
-      const { host, respPort: port } = this.#random.pick(this.#dependencies.nodes.specs);
+      const { name, host, respPort: port } = this.#random.pick(this.#dependencies.nodes.specs);
+      this.#nodeName = name;
       const timeouts = { replyTimeoutMs: REPLY_TIMEOUT_MS, connectTimeoutMs: CONNECT_TIMEOUT_MS };
       this.#connection = new RespConnection({ host, port, tls: this.#dependencies.tls, ...timeouts });
       const commands = this.#client.setup;
@@ -123,12 +127,29 @@ class TransactionWorker {
     if (connection?.closed !== false) return undefined;
     const timer = patienceMs === undefined ? undefined : setTimeout(() => connection.destroy(), patienceMs);
     const received: Received[] = [];
-    const take = (value: RespValue): unknown =>
-      received.push({ reply: seenOf(value), moment: this.#dependencies.recorder.nowMs });
     // A failure closes the connection, so the replies that have arrived are those of the first commands.
-    await Promise.all(commands.map((command) => connection.call(command).then(take, classifyClientError)));
+    await Promise.all(commands.map((command) => this.#call(connection, command, received)));
     clearTimeout(timer);
     return received;
+  }
+
+  /** Adds the reply to `received`, and tells the referee what it needs to know. */
+  #call(connection: RespConnection, words: Exchange["commands"][number], received: Received[]): Promise<void> {
+    const { recorder } = this.#dependencies;
+    const { referee, nowMs: fromMs } = recorder;
+    const [host, [command, first = ""]] = [this.#nodeName, words];
+    const key = command?.startsWith("evalsha") === true ? first : undefined;
+    if (key !== undefined) referee?.onScriptCalled(key, fromMs);
+    const onReply = (value: RespValue): void => {
+      const untilMs = recorder.nowMs;
+      received.push({ reply: seenOf(value), moment: untilMs });
+      if (value instanceof RespError) {
+        if (needsExcuse(value.message)) referee?.note({ error: value.message, command, key, host, fromMs, untilMs });
+      } else if (command === "eval" && value !== "QUEUED")
+        referee?.onScriptLoaded(createHash("sha1").update(first).digest("hex"), untilMs);
+    };
+    const onError = (error: unknown): void => recorder.noteFailure({ ...classifyClientError(error), host }, fromMs);
+    return connection.call(words).then(onReply, onError);
   }
 }
 

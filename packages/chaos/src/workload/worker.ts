@@ -88,6 +88,7 @@ export class Worker {
     if (result.outcome !== "done") {
       if (result.outcome === "unknown") key.unknown += 1;
       recorder.end(operation, result.outcome, `${this.#caller.kind} ${result.why}`);
+      recorder.noteFailure(result, operation.beganMs, key.shard);
       return false;
     }
     recordReply(recorder, operation, result.value);

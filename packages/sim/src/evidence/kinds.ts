@@ -7,6 +7,8 @@ const FAILS_ITS_PLACE = {
   down: true,
   starting: true,
   paused: true,
+  /** The operating system has kept a real process from running. */
+  stalled: true,
   "disk slow": true,
   "disk hung": true,
   "disk full": true,

@@ -57,6 +57,10 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   "watch ended": {},
   "new leader during a watch": { wasAbsent: true },
   "outage during a watch": { wasAbsent: true },
+  "node unreachable": {},
+  "client gave up": {},
+  "job repeated": {},
+  "job's lock lost": {},
   "write flushed": {},
   "write without a session": {},
 };
@@ -65,6 +69,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
 const PLACES: Readonly<Record<Need["at"], readonly [Place, Place?]>> = {
   quorum: [{ host: "b" }, { host: "c" }],
   group: [{ host: "c" }, { host: "x" }],
+  node: [{ host: "a" }, { host: "b" }],
   leader: [{ host: "b" }, { host: "c" }],
   proxy: [
     { host: "proxy", to: "a" },

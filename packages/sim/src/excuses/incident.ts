@@ -1,7 +1,9 @@
 import type { Period } from "../evidence/index.ts";
 
 /** What a client may observe besides an error, although no healthy store does it. */
-export type Anomaly = "disconnect" | "aborted EXEC" | "lost write" | "lost order";
+export type Anomaly = "disconnect" | "aborted EXEC" | "lost write" | "lost order" | RealAnomaly;
+/** Only the clients of real processes report these. */
+type RealAnomaly = "connection failure" | "timeout" | "repeated job" | "lost lock";
 
 /** The period runs from the sending of the request to the observation. All times are those of the record. */
 export interface Circumstances extends Period {

@@ -5,6 +5,7 @@ import type { Circumstances } from "./incident.ts";
 const PLACES = {
   quorum: "at the client's node, the leader or so many voters that no quorum worked",
   group: "at the client's node or a voter of the group",
+  node: "at the client's node",
   leader: "at the group's leader",
   proxy: "at the proxy, its links or its node",
   key: "for the key",
@@ -49,6 +50,10 @@ function causesAt(at: Need["at"], circumstances: Circumstances, record: FaultRec
       return services.flatMap((service) => [...record.causesOfOutage(service), ...leadersFailures(service, record)]);
     case "group":
       return services.flatMap((service) => record.causesOf(service));
+    case "node":
+      return all.filter(
+        ({ place: { host, to, group } }) => (to ?? group) === undefined && (host === undefined || hosts.includes(host)),
+      );
     case "leader":
       return services.flatMap(({ group }) =>
         leadersOf(group, all).flatMap((leader) => all.filter((cause) => isAtLeader(cause, leader))),

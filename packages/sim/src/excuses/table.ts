@@ -210,5 +210,13 @@ const OF_HISTORIES: Table = {
   "write without a session": anomaly("lost order", "unknown", need(["write without a session"], "key")),
 };
 
+const OF_REAL_CLIENTS: Table = {
+  "node unreachable": hidden(anomaly("connection failure", "unknown", need("failure", "node", RECOVERY_MS))),
+  "client gave up": hidden(anomaly("timeout", "unknown", ...OUTAGE)),
+  // A job queue runs a job again if it could not record the job's end.
+  "job repeated": hidden(anomaly("repeated job", "unknown", ...OUTAGE)),
+  "job's lock lost": hidden(anomaly("lost lock", "unknown", ...OUTAGE)),
+};
+
 /** All that may ever be excused, by the name under which a summary counts it. */
-export const EXCUSES: Table = { ...OF_NODES, ...OF_SEARCHES, ...OF_PROXIES, ...OF_HISTORIES };
+export const EXCUSES: Table = { ...OF_NODES, ...OF_SEARCHES, ...OF_PROXIES, ...OF_HISTORIES, ...OF_REAL_CLIENTS };

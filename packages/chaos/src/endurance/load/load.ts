@@ -1,16 +1,30 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ClientError, RespConnection, RespError, type RespValue } from "@sherd/client";
+import { RespConnection, RespError, type RespValue } from "@sherd/client";
+import { outcomeOf } from "@sherd/sim/excuses";
 import type { NodeSpec } from "@sherd/testkit";
+import { symptomOf } from "../../clients/index.ts";
+import type { Sighting } from "../../evidence/index.ts";
+import { PROXY } from "../records.ts";
 
-/** The replies that the manual allows during a failover, and the errors of a killed node's sockets. */
-const TRANSIENT = /\b(TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINATE|ECONNREFUSED|ECONNRESET|EPIPE)\b/;
-const CLIENT_TRANSIENT = /^SHERD_CLIENT_(CONNECT|LOST|UNAVAILABLE|DEADLINE|INDETERMINATE|NO_SLOTS)$/;
 const RETRY_PAUSE_MS = 250;
-/** No failover takes this long, even on a busy host. */
+/** A client gives up after this time, even if the host stalls. Each of its errors needs a cause. */
 export const OUTAGE_MS_MAX = 180_000;
 
 /** The plain port of a node or of the proxy. */
-export type Address = Pick<NodeSpec, "host" | "respPort">;
+export type Address = Pick<NodeSpec, "name" | "host" | "respPort">;
+
+/** The run's side of the load. */
+export interface Monitor {
+  /** The clock of the incidents. */
+  nowMs(): number;
+  /** Fails the run later, unless a fault explains the incident. */
+  note(sighting: Sighting): void;
+  readonly fail: (message: string) => void;
+}
+
+/** Without an address, the client may have used any node. */
+const clientOf = (address: Address | undefined): Pick<Sighting, "host" | "proxy"> =>
+  address?.name === PROXY ? { proxy: PROXY } : { host: address?.name };
 
 export type Call = (...args: (string | Uint8Array)[]) => Promise<RespValue>;
 
@@ -30,12 +44,14 @@ export class Load {
   readonly progress: Record<string, number> = {};
   readonly tolerated: Record<string, number> = {};
   readonly fail: (message: string) => void;
+  readonly monitor: Monitor;
   readonly #loops: Promise<void>[] = [];
   readonly #checks: (() => Promise<void>)[] = [];
   #isStopped = false;
 
-  constructor(fail: (message: string) => void) {
-    this.fail = fail;
+  constructor(monitor: Monitor) {
+    this.monitor = monitor;
+    this.fail = monitor.fail;
   }
 
   count(name: string, steps = 1): void {
@@ -46,30 +62,33 @@ export class Load {
     this.tolerated[name] = (this.tolerated[name] ?? 0) + 1;
   }
 
-  /** Counts an error if a failover explains it, and returns whether it does. */
-  excuses(error: unknown): boolean {
-    const name =
-      error instanceof ClientError ? CLIENT_TRANSIENT.exec(error.code)?.[0] : TRANSIENT.exec(String(error))?.[0];
-    if (name !== undefined) this.tolerate(name);
-    return name !== undefined;
+  /** Has the error judged, unless no fault can cause it. Returns false in that case. */
+  note(error: unknown, address: Address | undefined, fromMs: number): boolean {
+    const symptom = symptomOf(error);
+    if (symptom === undefined || ("error" in symptom && outcomeOf(symptom.error, ["faults"]) === undefined))
+      return false;
+    this.monitor.note({ ...symptom, ...clientOf(address), fromMs, untilMs: this.monitor.nowMs() });
+    return true;
   }
 
   /** Repeats an action during a failover, so it may take effect more than once. */
-  async retry<T>(action: () => Promise<T>): Promise<T> {
+  async retry<T>(address: Address | undefined, action: () => Promise<T>): Promise<T> {
     for (const deadlineMs = performance.now() + OUTAGE_MS_MAX; ; await sleep(RETRY_PAUSE_MS)) {
+      const fromMs = this.monitor.nowMs();
       try {
         return await action();
       } catch (error) {
-        if (!this.excuses(error) || performance.now() > deadlineMs) throw error;
+        if (!this.note(error, address, fromMs) || performance.now() > deadlineMs) throw error;
       }
     }
   }
 
   /** Returns a client that retries, and keeps its connection for as long as the node runs. */
-  connect({ host, respPort: port }: Address): Call {
+  connect(address: Address): Call {
+    const { host, respPort: port } = address;
     let connection: RespConnection | undefined;
     return (...args) =>
-      this.retry(() => {
+      this.retry(address, () => {
         if (connection?.usable !== true) connection = new RespConnection({ host, port, replyTimeoutMs: OUTAGE_MS_MAX });
         return callsOn(connection)(...args);
       });

@@ -18,16 +18,18 @@ export function startVisitors(load: Load, addresses: readonly Address[]): void {
   for (const [at, visit] of VISITS.entries()) {
     let connection: RespConnection | undefined;
     let visits = 0;
-    const next = async (): Promise<void> => {
+    const next = async ({ host, respPort: port }: Address): Promise<void> => {
       connection?.destroy();
       visits += 1;
-      const { host, respPort: port } = addresses[(visits + at) % addresses.length] as Address;
       connection = new RespConnection({ host, port, resp: 3, replyTimeoutMs: OUTAGE_MS_MAX, onPush: () => {} });
       const [call, name] = [callsOn(connection), `visitor:${at}:${visits}`];
       await call("CLIENT", "SETNAME", name);
       await visit(call, name, connection);
     };
-    load.repeat(`visitors ${at + 1}`, 1_000, () => load.retry(next));
+    load.repeat(`visitors ${at + 1}`, 1_000, (round) => {
+      const address = addresses[(round + at) % addresses.length] as Address;
+      return load.retry(address, () => next(address));
+    });
   }
 }
 
@@ -35,7 +37,7 @@ export function startVisitors(load: Load, addresses: readonly Address[]): void {
 export function startSessionVisitors(load: Load, nodes: readonly NodeSpec[]): void {
   const addresses = nodes.map(({ host, clusterPort }) => `${host}:${clusterPort}`);
   load.repeat("visitors with sessions", 3_000, async (round) => {
-    const client = await load.retry(() => connect({ addresses }));
+    const client = await load.retry(undefined, () => connect({ addresses }));
     try {
       const count = await client.increment("visits", 1, { timeoutMs: OUTAGE_MS_MAX });
       if (count !== round + 1) throw new Error(`the counter is ${count} after ${round + 1} increments`);
