@@ -292,7 +292,9 @@ export class Recovery {
         const checks = nodes().flatMap((node) =>
           [...node.replicas()].flatMap(({ stateMachine }) => stateMachine.comparison?.progress ?? []),
         );
-        const total = checks.reduce((sum, check) => sum + check.rows, 0);
+        // A range with corrupt rows is read three times, and its rows count only after the last. Its verdict comes between.
+        const verdicts = nodes().flatMap(({ map }) => comparisonOf(map).mismatches).length;
+        const total = checks.reduce((sum, check) => sum + check.rows, verdicts);
         if (total !== rows) [rows, progressMs] = [total, this.#world.nowMs];
         return checks.every(({ endedRequest }) => endedRequest > 0);
       },
