@@ -1,4 +1,6 @@
+import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { pauseTable } from "./availability/index.ts";
 import { BUG_STEPS, bugByName, bugs, findBug, goalOfBug } from "./bugs/index.ts";
 import { ENGINE_KINDS } from "./engine/index.ts";
 import { commandOf, optionsOf, outcomeOf, STEPS } from "./job.ts";
@@ -24,6 +26,7 @@ Options:
   --seeds N         Run N consecutive seeds (default: 1; with --hit-rate, ${HIT_RATE_SEEDS}).
   --minutes N       Run consecutive seeds for N minutes.
   --min-faults N    Run consecutive seeds until the pauses of at least N faults have been measured.
+  --publish         With --min-faults, store the table of pauses for the manual.
   --twice           Run each seed twice and check that the traces are identical.
   --workers N       The number of worker processes for several runs (default: one per core).
   --profile NAME    The profile (default: the bug's, or "default" for a single run; of several seeds, half get "everything").
@@ -67,6 +70,7 @@ const readOptions = () =>
       engine: { type: "string" },
       minutes: { type: "string" },
       "min-faults": { type: "string" },
+      publish: { type: "boolean", default: false },
       workers: { type: "string" },
       twice: { type: "boolean", default: false },
       faults: { type: "string" },
@@ -239,7 +243,18 @@ async function series(job: Job, limit: number | Until): Promise<number> {
     return 1;
   }
   summary.print();
+  if (values.publish) publishPauses(summary);
   return summary.exitCode;
+}
+
+/** `npm run bench -- published --render` copies this file into the manual. */
+function publishPauses({ pauses, seeds }: Summary): void {
+  const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
+    version: string;
+  };
+  const command = `npm run sim -- ${process.argv.slice(2).join(" ")}`;
+  const source = `Measured by \`${command}\` with sherd ${version}: ${pauses.length} faults in ${seeds} runs.`;
+  writeFileSync(new URL("../../bench/results/pauses.txt", import.meta.url), `${pauseTable(pauses)}\n\n${source}\n`);
 }
 
 function readJob(): Job {
@@ -255,6 +270,7 @@ function readJob(): Job {
   if (values.minutes !== undefined) minutesOf(values.minutes);
   if (values.workers !== undefined) count(values.workers, "workers");
   if (values["min-faults"] !== undefined) faultsOf(values["min-faults"]);
+  else if (values.publish) throw new RangeError("--publish needs --min-faults.");
   const several =
     (values.minutes ?? values["min-faults"]) !== undefined || count(values.seeds ?? "1", "seeds") > 1 || values.twice;
   if (profile !== undefined && !(profile in PROFILES) && !(profile === "each" && several))

@@ -17,9 +17,11 @@ export interface Stored {
   readonly "busy-day": BusyDay;
   /** The table that a test of the simulator records. */
   readonly waits: string;
+  /** The table that the simulator writes with `--publish`, an empty line, and how it was measured. */
+  readonly pauses: string;
 }
 
-type JsonFile = Exclude<keyof Stored, "waits">;
+type JsonFile = Exclude<keyof Stored, "waits" | "pauses">;
 
 const pathOf = (file: JsonFile): string => `packages/bench/results/${file}.json`;
 
@@ -40,6 +42,7 @@ export function storedIn(out: string): Stored {
     reports: read("reports"),
     "busy-day": read("busy-day"),
     waits,
+    pauses: readFileSync(`${ROOT}packages/bench/results/pauses.txt`, "utf8"),
   } as Stored;
 }
 

@@ -31,12 +31,14 @@ function markdownOf(table: string): string {
 /** Returns the content of every file that shows the results, by its path. */
 export function pagesOf(stored: Partial<Stored>): Map<string, string> {
   const { published = {}, scale = {}, reports = {}, waits } = stored;
+  const [pauses, source = ""] = stored.pauses?.trimEnd().split("\n\n") ?? [];
   const blocks = {
     ...blocksOf(published, proxyShareOf(reports)),
     capacity: capacityBlockOf(scale),
     ...reportBlocksOf(reports),
     "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),
     waits: waits === undefined ? "" : markdownOf(waits),
+    pauses: pauses === undefined ? "" : `${markdownOf(pauses)}\n\n${source}`,
   };
   const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];
   const pages = new Map(["README.md", "docs/run/performance.md", "docs/inside/benchmarks.md"].map(filled));
