@@ -28,6 +28,8 @@ interface Position extends Pick<DocumentSource, "nextVersion" | "database" | "de
 /** A search that is running on one replica. Its sender may poll it several times, each with the replica's time. */
 interface Running {
   readonly asked: Asked;
+  /** The name that the shard was asked for. An aggregation resolves an alias first, which `history.ts` checks. */
+  readonly index: string;
   readonly firstPosition: number;
   readonly clocksMs: number[];
   /** The replica has been building an index at some time during the search, so that it may use the one before FT.ALTER. */
@@ -143,6 +145,7 @@ export class Oracle {
       if (asked === undefined || machine === undefined) return poll(args, clockMs, done);
       const own = running.get(request.id) ?? {
         asked,
+        index: latin1(args[1] as Uint8Array),
         firstPosition: positions.length,
         clocksMs: [],
         hasMetBuild: false,
@@ -197,10 +200,10 @@ export class Oracle {
   #differencesOf(
     { asked, result }: Checked,
     rows: ShardRows,
-    { positions, clocksMs }: Moments,
+    { index, positions, clocksMs }: Moments,
     isOld: boolean,
   ): string[] | undefined {
-    const { index, summary, condition } = asked.search;
+    const { summary, condition } = asked.search;
     const differences: string[] = [];
     let fitting: Position | undefined;
     // A result does not always show which definition it has used, or which fields of an aggregation had expired.
