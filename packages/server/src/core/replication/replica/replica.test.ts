@@ -62,6 +62,8 @@ class World {
   waiting: PendingRequest[] = [];
   /** What the router sent to another leader. */
   readonly forwarded: string[] = [];
+  /** The index up to which the WAL may drop the entries. */
+  released = 0;
   roleChanged: () => void = () => {};
   #last = 0;
 
@@ -101,14 +103,15 @@ class World {
         this.asked.push({ proposalId, keys: keysOf(data) }),
       readIndex: () => {},
       applied: () => {},
+      close: () => {},
     };
     const dependencies = {
       clock: { timeMs: () => this.nowMs, isFarAhead: () => false },
-      env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, setTimer: () => {} },
+      env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs, setTimer: () => {}, log: () => {} },
       raft: raft as unknown as RaftCore,
       queuedEntryBytesMax: Number.POSITIVE_INFINITY,
       onLagChanged: () => {},
-      log: { pin: () => {}, release: () => {} },
+      log: { pin: () => {}, release: (_: unknown, at: number) => void (this.released = at) },
       store: { full: false, addApplyTime: () => undefined },
       largeRequests: LARGE_REQUEST_LIMITS,
       meter: new WorkMeter(),
@@ -235,6 +238,25 @@ test("expensive entries are applied over several iterations, in order", () => {
     expect(world.wakes > 0).toBe(world.applied.index < 8);
   }
   expect(applied).toEqual([2, 4, 6, 8]);
+});
+
+test("a new leader proposes nothing until it has applied the committed entries of earlier terms", () => {
+  const world = new World();
+  world.replica.onCommitted([{ ...entry(1), term: term(1) }]);
+  world.write("a");
+  expect(world.asked).toEqual([]);
+  world.replica.applyAndServe();
+  world.drain();
+  expect(world.asked).toMatchObject([{ keys: ["a"] }]);
+});
+
+test("a replica that stops voting lets the WAL drop its unapplied entries too, which may be too many to rewrite", () => {
+  const world = new World();
+  world.replica.onCommitted([entry(1)]);
+  world.replica.applyAndServe();
+  world.replica.onCommitted([entry(2), entry(3)]);
+  world.replica.stopVoting();
+  expect(world.released).toBe(3);
 });
 
 describe("a leader's knowledge of value lengths", () => {

@@ -458,10 +458,12 @@ export class Replica implements ReplicaView, StateEvents {
    * start of its log, and stops again.
    */
   stopVoting(): void {
-    const { applied, corruption } = this;
+    const { corruption } = this;
+    // The unapplied entries must go too. A backlog is too large to rewrite, and would keep all later segments.
+    const last = toIndex(this.applied + this.#state.applier.length);
     const detail = `${corruption?.detail ?? ""} The log that group ${this.group} keeps instead takes too much of the disk.`;
     this.stop(new SherdError("SHERD_STORE_DAMAGED", detail));
-    this.#node.log.release(this.group, applied, toIndex(applied + 1));
+    this.#node.log.release(this.group, last, toIndex(last + 1));
   }
 
   /** Stops this replica. The node's other replicas continue. */
