@@ -106,7 +106,8 @@ export function observeRaft(core: RaftCore, watcher: RaftWatcher, log: Log, stor
       watcher.onOpen(start);
       const keyspace = store.keyspaces.find(({ group, replica }) => group === start.group && replica === start.replica);
       assert(keyspace !== undefined, "a replica has rows before it starts");
-      const committed = [...unappliedEntriesOf(log, keyspace, start.applied, index(start.last - start.entries.length))];
+      const delivered = index(start.last - start.entries.length);
+      const committed = [...unappliedEntriesOf(log, keyspace, start.applied, delivered)].flat();
       if (committed.length > 0) watcher.onCommitted(start.group, committed);
       core.open(start);
     },

@@ -1,5 +1,5 @@
 /** Reads the entries that a replica has stored but not applied from the WAL. */
-import { EMPTY_BYTES, type Index, index } from "../../base/index.ts";
+import { assert, EMPTY_BYTES, type Index, index } from "../../base/index.ts";
 import { forcedTermOf } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind, type GroupStart } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
@@ -32,17 +32,18 @@ export function withoutUndoneChanges(keyspace: Keyspace, entries: readonly Entry
   );
 }
 
-/** Reads the entries in (applied, last] with blocking reads, and holds only a few of them in memory. */
+/** Reads the entries in (applied, last] with blocking reads, and yields the result of each read. */
 export function* unappliedEntriesOf(
   log: Pick<Log, "readNow">,
   keyspace: Keyspace,
   applied: Index,
   last: Index,
-): Generator<Entry> {
+): Generator<readonly Entry[]> {
   for (let from = applied + 1; from <= last; ) {
     const entries = log.readNow(keyspace.group, index(from), index(last + 1), READ_BYTES_MAX);
+    assert(entries.length > 0, "the entries of a starting replica are durable");
     from += entries.length;
-    yield* withoutUndoneChanges(keyspace, entries);
+    yield withoutUndoneChanges(keyspace, entries);
   }
 }
 
@@ -56,12 +57,16 @@ export function loadLog(log: Pick<Log, "readNow">, replica: StartingReplica, rec
   const uncommitted: Entry[] = [];
   let lastReleasedChange: Index | undefined;
   history.load(keyspace, replica.stateMachine.applied);
-  for (const entry of unappliedEntriesOf(log, keyspace, recovered.applied, recovered.last)) {
-    history.append(entry);
-    failures.onAppended(entry);
-    if (entry.index > commit) uncommitted.push(entry);
-    else replica.onCommitted([entry]);
-    if (entry.index <= commit && entry.kind !== EntryKind.normal) lastReleasedChange = entry.index;
+  for (const entries of unappliedEntriesOf(log, keyspace, recovered.applied, recovered.last)) {
+    for (const entry of entries) {
+      history.append(entry);
+      failures.onAppended(entry);
+      if (entry.index > commit) uncommitted.push(entry);
+      if (entry.index <= commit && entry.kind !== EntryKind.normal) lastReleasedChange = entry.index;
+    }
+    // Each call may queue a command for the Raft core, which does not run before all replicas have started.
+    const committed = entries.filter((entry) => entry.index <= commit);
+    if (committed.length > 0) replica.onCommitted(committed);
   }
   history.committed = commit;
   return { ...recovered, entries: uncommitted, lastReleasedChange };
