@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ByteReader } from "../../base/index.ts";
+import { ByteReader, groupId, nodeId } from "../../base/index.ts";
 import { decodeHints } from "../messages/index.ts";
 import { LeaderHints, type LeaderHintsDependencies } from "./hints.ts";
 
@@ -31,4 +31,22 @@ test.each([
   new LeaderHints(deps as unknown as LeaderHintsDependencies, () => {}).send();
   expect(sent).toMatchObject([{ minMatchIndex: retainedAfter }]);
   expect(replica).toMatchObject({ retainedAfter, minMatchIndex: other.matched });
+});
+
+test("a peer's lag ends with its first hints that report none, and when its link breaks", () => {
+  const [peer, group] = [nodeId("1".repeat(40)), groupId(1)];
+  const deps = {
+    env: { monotonicMs: () => 0 },
+    replicas: new Map(),
+    clock: { forget() {} },
+    quiescence: { heard() {}, forget() {} },
+  };
+  const hints = new LeaderHints(deps as unknown as LeaderHintsDependencies, () => {});
+  const plain = { mapVersion: 1, isIneligible: false, groups: [], wallMs: undefined };
+  for (const end of [() => hints.receive(peer, plain), () => hints.linkDown(peer)]) {
+    hints.receive(peer, { ...plain, applyLagsMs: new Map([[group, 3_000]]) });
+    expect(hints.applyLagMsOf(peer, group)).toBe(3_000);
+    end();
+    expect(hints.applyLagMsOf(peer, group)).toBe(0);
+  }
 });

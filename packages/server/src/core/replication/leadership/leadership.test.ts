@@ -239,3 +239,33 @@ test("a learner is not asked to lead, even if it is preferred and has the longes
   leadership.transferAll();
   expect(targets).toEqual([3]);
 });
+
+test.each([
+  [899, []],
+  [900, [1]],
+])("a laggard with 900 entries hands over only to a voter that has them all, which has %i", (matched, expected) => {
+  const replicas = nodes.map((node, at) => ({ node, replica: replicaId(at + 1) }));
+  const leader = {
+    group: G,
+    id: 2,
+    leadsWithOldEntries: true,
+    applyLagMs: 5_000,
+    applied: 7,
+    lastIndex: 900,
+    stateMachine: { applied: { confState: { voters: [1, 2, 3] } } },
+  };
+  const targets: number[] = [];
+  new Leadership({
+    self: nodes[1],
+    raft: {
+      progress: () => [{ peer: 1, recentActive: true, matched }],
+      transferLeader: (_group: GroupId, to: number) => targets.push(to),
+    },
+    map: { current: { shards: [{ group: G, replicas }] } },
+    replicas: new Map([[G, leader]]),
+    eligibility: new LeaderEligibility({ isDisputed: false }),
+    hints: steadyHints(() => true),
+    traffic: new Traffic(),
+  } as unknown as LeadershipDependencies).tick(1, 0);
+  expect(targets).toEqual(expected);
+});

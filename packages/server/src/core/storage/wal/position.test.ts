@@ -81,6 +81,13 @@ test.each(eachHarm([0, 1]))("with %s in block %i of the position, the other bloc
   expect(() => world.open()).toThrow(LOST);
 });
 
+test.each(Object.keys(STOPS))("after %s, each block of the position names the last frame", (stop) => {
+  const { world, log } = written(new World(1, { writeMs: [49, 49] }));
+  STOPS[stop]!(world, log);
+  const position = world.disk.bytes(POSITION);
+  expect(blockOf(position, 0)).toEqual(blockOf(position, 1));
+});
+
 test("one bad block anywhere either prevents the start or loses nothing, also in recycled files", () => {
   const world = new World();
   const log = world.open();
