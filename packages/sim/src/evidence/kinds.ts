@@ -42,6 +42,8 @@ const FAILS_ITS_PLACE = {
   // No faults, but what `excuses/` needs to know besides them. First, of a replica
   leading: false,
   elected: false,
+  /** An election has begun, and may not have ended yet. */
+  "term raised": false,
   "keys locked": false,
   // Of a host
   "level not raised": false,

@@ -32,6 +32,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   "script too long": { error: "ERR the script was ended after 9 instructions, and nothing was done." },
   "script missing": { error: "NOSCRIPT No matching script. Please use EVAL." },
   "session lost or full": { error: "SESSIONUNKNOWN session 1 is not open here" },
+  "session left behind by a move": { error: "SESSIONUNKNOWN session 1 is not open here", hasSessionMoved: true },
   "reply not kept": { error: "SESSIONACKED the command took effect; its reply was too large to be kept" },
   "snapshot lost": { error: "SNAPSHOTLOST The replica does not have this snapshot" },
   "node cut off": { closesWhenCutOff: true },

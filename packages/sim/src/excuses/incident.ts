@@ -25,7 +25,7 @@ export interface Circumstances extends Period {
   readonly hasPauseEnded?: boolean;
   /** The key did not exist when it was watched. */
   readonly wasAbsent?: boolean;
-  /** The slot of a proxy's write or that of its session has moved, so that they may be in different shards. */
+  /** The slot of the write or that of its session has moved, so that they may be in different shards. */
   readonly hasSessionMoved?: boolean;
 }
 

@@ -55,6 +55,7 @@ const FULL_DISK = need(["disk full"], "leader", RECOVERY_MS);
 const CEILING = need(["ceiling exceeded"], "leader", GOSSIP_MS);
 const OLD_LEVEL = need(["level not raised", "no coordinator"], "group", GOSSIP_MS);
 const HANDOVER = need(["slots handed over"], "anywhere", RECOVERY_MS);
+const EARLIER_HANDOVER = need(["slots handed over"], "anywhere", EVER);
 const SMALL_PIPELINES = need(["small pipeline limit"], "anywhere");
 const SMALL_SESSIONS = need(["small session limits", "small reply limits"], "anywhere");
 const MISSED_MESSAGES = [need("failure", "group", RECOVERY_MS), need(["message lost"], "group", RECOVERY_MS)] as const;
@@ -90,8 +91,9 @@ const OF_NODES: Table = {
   outage: hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) /, "faults", ...OUTAGE)),
   "outage during a write": hidden({ ...refusal(/^INDETERMINATE /, "faults", ...OUTAGE), outcome: "unknown" }),
   // A node leaves the repetition of a write in a client's session to that client, also after a leadership transfer.
+  // It replies as soon as it has lost the old leader, which may be before the new one is elected.
   "new leader during a session's write": hidden({
-    ...refusal(/^INDETERMINATE /, "session", need(["elected"], "group")),
+    ...refusal(/^INDETERMINATE /, "session", need(["elected", "term raised"], "group")),
     when: ({ command }) => command === "sherd.once",
     outcome: "unknown",
   }),
@@ -134,6 +136,10 @@ const OF_NODES: Table = {
     need(["no coordinator"], "group"),
   ),
   "session lost or full": hidden(refusal(/^SESSION(UNKNOWN|FULL|LIMIT) /, "session", SMALL_SESSIONS)),
+  "session left behind by a move": hidden({
+    ...refusal(/^SESSIONUNKNOWN /, "session", EARLIER_HANDOVER),
+    when: ({ hasSessionMoved }) => hasSessionMoved === true,
+  }),
   "reply not kept": hidden({
     ...refusal(/^SESSIONACKED .*too large to be kept/, "session", need(["small reply limits"], "anywhere")),
     outcome: "unknown",
@@ -188,7 +194,7 @@ const OF_PROXIES: Table = {
   "no session left": inDoubt(`${UNSESSIONED} SESSIONLIMIT `, SMALL_SESSIONS),
   "no sessions yet": inDoubt(`${UNSESSIONED} ERR SHERD_LEVEL_NOT_YET:`, OLD_LEVEL),
   "slot has moved": {
-    ...inDoubt("the node replies SESSIONUNKNOWN ", need(["slots handed over"], "anywhere", EVER)),
+    ...inDoubt("the node replies SESSIONUNKNOWN ", EARLIER_HANDOVER),
     when: ({ hasSessionMoved }) => hasSessionMoved === true,
   },
 };

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { RespError, type RespValue } from "@sherd/client/protocol";
 import { latin1Bytes } from "sherd/core/base";
+import { slotOfKey } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { Harness } from "../harness.ts";
 import { encode } from "../workload/index.ts";
@@ -52,6 +53,61 @@ test("a session's stored error counts from the first attempt, and a retryable on
   harness.runFor(100);
   send(once, once);
   expect([fail("CLUSTERDOWN no leader").fromMs, fail("MISCONF full").fromMs]).toEqual([firstMs + 100, firstMs]);
+});
+
+test("INDETERMINATE in a session is allowed as soon as an election has begun", () => {
+  const { harness, referee, send, fail } = setUp();
+  const { group } = harness.cluster.plan.shards[0]!;
+  const isAllowed = (): boolean => referee.verdictOn({ ...fail("INDETERMINATE unknown"), groups: [group] }).isAllowed;
+  send("sherd.once 1 5 5 set b 1", "sherd.once 1 6 5 set b 1");
+  expect(isAllowed()).toBe(false);
+  const leader = harness.leaderOf(group);
+  const successor = harness.others(leader)[0]!.node!.replicaOf(group)!;
+  const { term } = successor;
+  leader.process!.run(() => {
+    leader.node!.raft.transferLeader(group, successor.id);
+    leader.node!.env.requestIteration();
+  });
+  harness.world.run(harness.world.nowMs + 1_000, () => successor.term > term);
+  expect([successor.term, successor.leads]).toEqual([term + 1, false]);
+  expect(isAllowed()).toBe(true);
+});
+
+test("SESSIONUNKNOWN after a move is allowed only for a small base or for another slot than the session's", () => {
+  const { harness, referee, conversation, send, fail } = setUp();
+  const { handovers, plan } = harness.cluster;
+  let opened = 0;
+  const open = (key: string, base: number): string => {
+    opened += 1;
+    send(`sherd.open ${key} ${base}`);
+    conversation.onReply(opened);
+    harness.runFor(1);
+    return `sherd.once ${opened} ${base + 1} ${base + 1}`;
+  };
+  const openAll = () => ({ smallB: open("b", 1), smallC: open("c", 1), b: open("b", 2 ** 32), c: open("c", 2 ** 32) });
+  // The keys b and c are in the same shard, until b moves.
+  const before = openAll();
+  const slot = slotOfKey(latin1Bytes("b"));
+  const [source, destination] = [plan.shards[0]!.group, plan.shards[1]!.group];
+  handovers.all.push({ range: { from: slot, to: slot }, source, destination, moment: harness.world.moment() });
+  harness.runFor(1);
+  const after = openAll();
+  const isAllowed = (): boolean => referee.verdictOn(fail("SESSIONUNKNOWN the session is not open here")).isAllowed;
+  for (const [once, key, expected] of [
+    [before.smallB, "b", true],
+    [before.smallC, "c", false],
+    [after.smallB, "b", false],
+    [before.b, "b", false],
+    [before.b, "c", false],
+    [after.b, "c", true],
+    [after.c, "b", true],
+    [after.c, "c", false],
+  ] as const) {
+    send(`${once} incr ${key}`, "multi", "ping", `incr ${key}`, "incr a", `${once} exec`);
+    const alone = isAllowed();
+    for (const reply of ["OK", "QUEUED", "QUEUED", "QUEUED"]) conversation.onReply(reply);
+    expect([alone, isAllowed()], `${once} on ${key}`).toEqual([expected, expected]);
+  }
 });
 
 test("NOSCRIPT is allowed only until a node has acknowledged the script", () => {

@@ -9,6 +9,8 @@ import { commandOf, textOf } from "./words.ts";
 const MESSAGE = /^[ps]?message$/;
 const CONFIRMATION = /^([ps]?)(un)?subscribe$/;
 
+const ONCE_WORDS = 4;
+
 type Words = readonly Uint8Array[];
 
 interface Request {
@@ -17,11 +19,14 @@ interface Request {
   readonly sentMs: number;
   /** It is earlier than `sentMs` if the request repeats a write in a session. */
   readonly firstSentMs: number;
+  /** For SHERD.ONCE, the slot whose shard must have the session. */
+  readonly sessionSlot: Slot | undefined;
   /** Ends the request's entry in the record. */
   readonly onAnswered: (() => void) | undefined;
 }
 
 const lowerOf = (word: RespValue | undefined): string => textOf(word).toLowerCase();
+const numberOf = (word: RespValue | undefined): number => Number(textOf(word));
 
 function nameOf(words: Words): string {
   const name = lowerOf(words[0]);
@@ -35,6 +40,11 @@ function onlySlotOf(words: Words): Slot | undefined {
   return slots.size === 1 ? [...slots][0] : undefined;
 }
 
+function firstSlotOf(words: Words): Slot | undefined {
+  const { firstKey } = commandOf(words);
+  return firstKey === undefined ? undefined : slotOfKey(firstKey);
+}
+
 /** Matches the replies on one client's connection with its requests, and finds the incidents that need an excuse. */
 export class Conversation {
   readonly #referee: Referee;
@@ -43,6 +53,8 @@ export class Conversation {
   readonly #open: Request[] = [];
   /** The requests since the connection was last idle. Each may have to wait for the others, or follow them. */
   #pipeline: Words[] = [];
+  /** The commands of the open transaction. */
+  #queued: Words[] | undefined;
   /** The confirmed numbers of subscriptions. Redis counts those of shard channels separately. */
   readonly #subscriptions = { sharded: 0, other: 0 };
 
@@ -72,8 +84,25 @@ export class Conversation {
       this.#pipeline.push(words);
       const sentMs = referee.world.nowMs;
       const firstSentMs = name === "sherd.once" ? referee.onAttempt(textOf(words[1]), textOf(words[2])) : sentMs;
-      this.#open.push({ name, words, sentMs, firstSentMs, onAnswered });
+      this.#open.push({
+        name,
+        words,
+        sentMs,
+        firstSentMs,
+        sessionSlot: this.#followSessionSlot(name, words),
+        onAnswered,
+      });
     }
+  }
+
+  /** Takes each request. A transaction uses the session of its first key. */
+  #followSessionSlot(name: string, words: Words): Slot | undefined {
+    const queued = this.#queued;
+    if (name === "multi") this.#queued = [];
+    else if (["exec", "discard", "sherd.once"].includes(name)) this.#queued = undefined;
+    else queued?.push(words);
+    if (name !== "sherd.once") return undefined;
+    return (queued ?? [words.slice(ONCE_WORDS)]).map(firstSlotOf).find((slot) => slot !== undefined);
   }
 
   /** Whether the value is a message or an invalidation, which answers no request. */
@@ -86,7 +115,7 @@ export class Conversation {
   onReply(reply: RespValue): (Incident & { readonly error: string }) | undefined {
     const request = this.#open.shift();
     if (request === undefined) return undefined;
-    const { name, words } = request;
+    const { name, words, sessionSlot } = request;
     if (!(reply instanceof RespError)) {
       this.#onSuccess(request, reply);
       return undefined;
@@ -97,7 +126,10 @@ export class Conversation {
     const key = name.startsWith("evalsha") ? lowerOf(words[1]) : undefined;
     // A session stores the other errors, and gives them to each later attempt.
     const sentMs = isHiddenByProxy(error) ? request.sentMs : request.firstSentMs;
-    return { ...this.#circumstancesOf({ name, sentMs }, this.#pipeline), key, error };
+    const hasSessionMoved =
+      sessionSlot !== undefined &&
+      this.#referee.sessions.mayBeMissing(numberOf(words[1]), numberOf(words[2]), sessionSlot);
+    return { ...this.#circumstancesOf({ name, sentMs }, this.#pipeline), key, error, hasSessionMoved };
   }
 
   /** Returns the incident of a connection that the server has closed. */
@@ -110,9 +142,14 @@ export class Conversation {
     return this.#subscriptions.sharded + this.#subscriptions.other > 0;
   }
 
-  #onSuccess({ name, words, onAnswered }: Request, reply: RespValue): void {
+  #onSuccess({ name, words, sentMs, onAnswered }: Request, reply: RespValue): void {
     if (reply === "QUEUED") return;
     onAnswered?.();
+    if (name === "sherd.open") {
+      const { sessions, world } = this.#referee;
+      const slot = slotOfKey(words[1] as Uint8Array);
+      sessions.add({ id: Number(reply), base: numberOf(words[2]), slot, requestedMs: sentMs, openedMs: world.nowMs });
+    }
     const script = name === "eval" ? words[1] : name === "script load" ? words[2] : undefined;
     if (script !== undefined) this.#referee.onScriptLoaded(createHash("sha1").update(script).digest("hex"));
     const family = CONFIRMATION.exec(name)?.[1];

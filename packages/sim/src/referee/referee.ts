@@ -6,6 +6,7 @@ import type { CauseKind, FaultRecord, Observer, Period, Place } from "../evidenc
 import { type Incident, judge, type Verdict } from "../excuses/index.ts";
 import type { SimHost, Sizes } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
+import { OwnSessions } from "./own-sessions.ts";
 import { handoverSource, smallLimitsOf, stateSource } from "./sources.ts";
 
 const EVIDENCE = "an error has a cause";
@@ -25,6 +26,7 @@ interface Observed {
 export class Referee {
   readonly world: World;
   readonly observer: Observer;
+  readonly sessions: OwnSessions = new OwnSessions((...query) => this.#ownersBetween(...query));
   readonly #record: FaultRecord;
   readonly #hosts: readonly SimHost[];
   readonly #handovers: Handovers;
@@ -81,8 +83,13 @@ export class Referee {
 
   /** The shards that have owned the slot in the period, or so shortly before that a node may still ask them. */
   #ownersOf(slot: Slot, { fromMs }: Period): number[] {
-    const since = this.#handovers.all.find(({ moment }) => this.world.msOf(moment) >= fromMs - OUTDATED_MAP_MS)?.moment;
-    return this.#handovers.ownersOf(slot, since ?? Number.POSITIVE_INFINITY);
+    return this.#ownersBetween(slot, fromMs - OUTDATED_MAP_MS);
+  }
+
+  #ownersBetween(slot: Slot, fromMs: number, untilMs: number = Number.POSITIVE_INFINITY): number[] {
+    const firstMomentFrom = (ms: number): number =>
+      this.#handovers.all.find(({ moment }) => this.world.msOf(moment) >= ms)?.moment ?? Number.POSITIVE_INFINITY;
+    return this.#handovers.ownersOf(slot, firstMomentFrom(fromMs), firstMomentFrom(untilMs));
   }
 
   /**

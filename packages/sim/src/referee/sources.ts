@@ -9,6 +9,7 @@ import type { SimHost, Sizes } from "../node/index.ts";
 export function stateSource(simHost: SimHost): Source {
   const { name: host } = simHost;
   const termsLed = new Map<number, number>();
+  const termsSeen = new Map<number, number>();
   return (report) => {
     const { node, releaseLevel } = simHost;
     if (releaseLevel < LEVEL_NEWEST) report("level not raised", { host });
@@ -19,6 +20,8 @@ export function stateSource(simHost: SimHost): Source {
     if (node.components.dataSize.isFull) report("ceiling exceeded", { host });
     for (const { group, leads, term, stateMachine } of node.replicas()) {
       if (stateMachine.level < LEVEL_NEWEST) report("level not raised", { host });
+      if (term > (termsSeen.get(group) ?? term)) report("term raised", { host, group });
+      termsSeen.set(group, term);
       if (!leads) continue;
       if (termsLed.get(group) !== term) report("elected", { host, group });
       termsLed.set(group, term);
