@@ -74,7 +74,7 @@ export const regressions: readonly Regression[] = [
     what: "a leadership is transferred during a write in a client's session",
     run: TRANSACTIONS,
     timing: frequentTransfers,
-    reaches: ["multi-key workloads: retry after a leadership transfer"],
+    reaches: ["excuse: new leader during a session's write"],
   },
   {
     name: "several-pipelines-escalated",
