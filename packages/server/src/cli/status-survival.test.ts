@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { groupId, LEVEL_NEWEST, replicaId } from "../core/base/index.ts";
-import type { GroupStatus } from "../core/node/index.ts";
+import { groupId, index, LEVEL_NEWEST, replicaId } from "../core/base/index.ts";
+import type { GroupStatus, NodeStatus } from "../core/node/index.ts";
 import type { NodeInfo } from "../core/replication/cluster/index.ts";
 import { findingsOf } from "../daemon/console/findings.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
@@ -13,11 +13,12 @@ interface Layout {
   readonly replicas?: number;
   readonly labels?: (at: number) => Partial<NodeInfo>;
   readonly down?: number;
+  readonly problems?: NodeStatus["problems"];
   readonly change?: (group: GroupStatus) => Partial<GroupStatus>;
 }
 
 /** `hosts` has one letter for each node. */
-function statusOn(hosts: string, { replicas: count = 3, labels, down, change }: Layout = {}) {
+function statusOn(hosts: string, { replicas: count = 3, labels, down, change, problems = [] }: Layout = {}) {
   const plan = bootstrapPlan(fileWith(Array.from(hosts, (_, at) => at + 1)));
   const nodes = [...plan.nodes.values()].map((node, at) => ({
     ...node,
@@ -30,7 +31,7 @@ function statusOn(hosts: string, { replicas: count = 3, labels, down, change }: 
   const running = nodes.filter((_, at) => at !== down);
   return summarize(
     map,
-    new Map(running.map(({ id }) => [id, statusOf(map, id, (one) => ({ ...one, ...change?.(one) }))])),
+    new Map(running.map(({ id }) => [id, { ...statusOf(map, id, (one) => ({ ...one, ...change?.(one) })), problems }])),
   );
 }
 
@@ -93,6 +94,19 @@ test("the status names the node from which replicas that lag could not take over
     /Survives the loss of a node: no, the other replicas of .* lag in applying, and could not take over from node-1 at once\./,
   );
 });
+
+test.each([
+  [100, "no, the quorum of"],
+  [99, "no, there is already no working quorum"],
+])(
+  "with one node down, a catching-up follower that has stored %i of 100 entries gives the answer: %s",
+  (stored, answer) => {
+    const change = ({ replica }: GroupStatus) =>
+      replica === 2 ? { applied: index(10), behind: 90, lastIndex: index(stored), applyLagMs: 9_000 } : {};
+    const problems = [{ kind: "catching-up", unready: true, text: "" }] as const;
+    expect(statusOn("abc", { down: 2, change, problems }).survival[0]?.text).toContain(answer);
+  },
+);
 
 test("a cluster on one host gets a statement and no warning", () => {
   const status = statusOn("aaa");

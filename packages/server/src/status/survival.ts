@@ -49,7 +49,10 @@ function isWorking(replica: ReplicaReport | undefined, { problems = [] }: Report
     return false;
   // A replica without a leader may be cut off, and nothing shows that its group can elect one.
   if (replica.leader === undefined || replica.refusesAppends === true) return false;
-  return !DISABLING_PROBLEMS.some(has) && !(replica.behind > 0 && has("catching-up"));
+  if (DISABLING_PROBLEMS.some(has)) return false;
+  // A replica counts for the quorum once it has stored what its leader last reported, even if it has not applied that.
+  const lacksEntries = replica.behind > 0 && replica.lastIndex < replica.applied + replica.behind;
+  return !(lacksEntries && has("catching-up"));
 }
 
 export function votersByGroup(

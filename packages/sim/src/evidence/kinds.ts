@@ -14,7 +14,6 @@ const FAILS_ITS_PLACE = {
   "disk full": true,
   /** The disk may have lost acknowledged data. This lasts, although the node may go on serving. */
   "disk damaged": false,
-  "applying slow": false,
   "clock wrong": false,
   "clock drifting": false,
   // A link, in one direction

@@ -42,7 +42,6 @@ export function hostSource(world: World, simHost: SimHost): Source {
     const lacksSpace = Number.isFinite(disk.capacityBytes) && disk.freeBytes < DISK_RESERVE_BYTES;
     if (lacksSpace || node?.diskFull === true) report("disk full", place);
     if (simHost.mayHaveLostData) report("disk damaged", place);
-    if (simHost.slowApplying.entryMs > 0) report("applying slow", place);
     const drift = clocks.steadyRate - 1;
     if (Math.abs(drift) > DRIFT_MAX) report("clock drifting", place);
     if (Math.abs(clocks.wallOffsetMs + world.nowMs * drift) > CLOCK_ERROR_MS_MAX) report("clock wrong", place);

@@ -77,7 +77,10 @@ const leadersOf = (group: number | undefined, causes: readonly Cause[]): Cause[]
   causes.filter(({ kind, place }) => kind === "leading" && (group === undefined || place.group === group));
 
 const isAtLeader = ({ place, fromMs, untilMs }: Cause, leader: Cause): boolean =>
-  place.host === leader.place.host && fromMs <= leader.untilMs && leader.fromMs <= untilMs;
+  place.host === leader.place.host &&
+  (place.group ?? leader.place.group) === leader.place.group &&
+  fromMs <= leader.untilMs &&
+  leader.fromMs <= untilMs;
 
 /**
  * Returns what has kept a leader from its quorum or from the client's node. If the record knows no leader, any voter may

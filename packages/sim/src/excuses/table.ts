@@ -45,7 +45,7 @@ const need = (kinds: Need["kinds"], at: Need["at"], withinMs = 0): Need => ({ ki
 
 const OUTAGE = [
   need("failure", "quorum", RECOVERY_MS),
-  need(["applying slow", "leader overloaded"], "leader", RECOVERY_MS),
+  need(["leader overloaded"], "leader", RECOVERY_MS),
   need(["former leader lags"], "group"),
   need(["message lost", "clock drifting"], "group", RECOVERY_MS),
 ] as const;

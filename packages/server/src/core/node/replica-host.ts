@@ -128,6 +128,8 @@ export class ReplicaHost implements HostingNode {
   snapshotSentBytes = 0;
   readonly #options: NodeOptions;
   readonly #deps: HostDependencies;
+  /** The first replicas to start must leave the later ones their share of the memory. */
+  readonly #replicasAtStart: number;
   #hasNewHints = false;
 
   constructor(options: NodeOptions, deps: HostDependencies) {
@@ -147,6 +149,7 @@ export class ReplicaHost implements HostingNode {
           (group) => group !== undefined && deps.replicas.get(group)?.transfers === holder,
         ),
     });
+    this.#replicasAtStart = options.store.keyspaces.length;
     this.#options = options;
     this.#deps = deps;
   }
@@ -207,7 +210,9 @@ export class ReplicaHost implements HostingNode {
   }
 
   get queuedEntryBytesMax(): number {
-    return (QUEUED_ENTRIES_SHARE * this.log.room.usualBytes) / this.#deps.replicas.size;
+    return (
+      (QUEUED_ENTRIES_SHARE * this.log.room.usualBytes) / Math.max(this.#deps.replicas.size, this.#replicasAtStart)
+    );
   }
 
   isDiskNearlyFull(): boolean {

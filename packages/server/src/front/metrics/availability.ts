@@ -38,7 +38,7 @@ export const AVAILABILITY: readonly MetricDefinition[] = [
   {
     ...GAUGE,
     name: "sherd_shard_at_risk",
-    help: "1 for each loss that the shard would not survive. The cause is `placement`, `outage`, `network` or `size`. Only its leader has a sample.",
+    help: "1 for each loss that the shard would not survive. The cause is `placement`, `outage`, `lag`, `network` or `size`. Only its leader has a sample.",
     labels: ["shard", "domain", "cause"],
     collect: ({ node }) =>
       node

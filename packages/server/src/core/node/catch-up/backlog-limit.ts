@@ -14,7 +14,8 @@ interface Dependencies {
 /**
  * Bounds the part of the WAL that a follower's backlog keeps from being dropped. Beyond the limit, the follower drops its
  * appends as if the network had lost them. It still answers heartbeats, after each of which the leader tries again.
- * `CatchUpPacer` slows the clients before it comes to that.
+ * `CatchUpPacer` slows the clients before the WAL's room is full. The lower limit of an unfinished upgrade slows nobody,
+ * because the leader's WAL keeps the rest.
  */
 export class BacklogLimit {
   readonly #deps: Dependencies;

@@ -32,7 +32,7 @@ import type { LogOptions } from "./types.ts";
 const LOG_FREE_SEGMENTS_MAX = 4;
 
 const LOST_FRAMES_ADVICE =
-  "Keep the directory and leave the node stopped. If other nodes have its shards, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory. If it has the only replica of a shard, `sherd export FILE --data DIRECTORY` saves what is left (docs/guide/runbook.md, The end of the log is lost).";
+  "Keep the directory and leave the node stopped. If other nodes have its shards, start those first. Then run `sherd cluster replace NAME` with this node's name, and start the node with an empty directory. If it has the only replica of a shard, `sherd export FILE --data DIRECTORY` saves what is left, and the runbook says how to go on (docs/guide/runbook.md, The end of the log is lost).";
 
 const OLD_IDENTITY_ADVICE =
   "If the directory is a copy, use the original. Otherwise the disk has lost a write: check it, then start the node again. Every attempt raises the number, and the node starts once the number is new.";
