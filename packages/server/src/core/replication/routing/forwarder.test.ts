@@ -41,7 +41,7 @@ import type { Forward } from "../messages/index.ts";
 import type { PendingRequest, Request } from "../replica/index.ts";
 import type { ForwardDependencies } from "./dependencies.ts";
 import { Forwarder } from "./forwarder.ts";
-import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS, SESSION_OVERTAKEN_MS } from "./limits.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
@@ -562,11 +562,27 @@ test("a write that every leader gave back had no effect, however often it was se
   expect(kinds()).toEqual(["CLUSTERDOWN"]);
 });
 
+test.each([500, 1_200, 1_950])(
+  "a write whose reply was lost completes within 5 s if another one follows every %i ms",
+  (gapMs) => {
+    write("first");
+    serve();
+    write("lost");
+    applySilently(1);
+    for (now = 50; now < 5_000; now += 50) {
+      if (now % gapMs === 0) write(`w${now}`);
+      out.tick();
+      serve();
+    }
+    expect(replies.has("lost")).toBe(true);
+  },
+);
+
 test("a write whose reply was lost is sent again although other writes are answered", () => {
   write("first");
   serve();
   applySilently(1);
-  for (now = 0; now <= FORWARD_OVERTAKEN_MS; now += FORWARD_RETRY_MS / 2) {
+  for (now = 0; now <= SESSION_OVERTAKEN_MS; now += SESSION_OVERTAKEN_MS / 5) {
     write(`w${now}`);
     serve();
     out.tick();

@@ -21,6 +21,11 @@ export const FORWARD_RETRY_MS = 2_000;
  * longer than FORWARD_RETRY_MS, because small replies routinely overtake large ones.
  */
 export const FORWARD_OVERTAKEN_MS = 5_000;
+/**
+ * The same for the writes of a session, whose replies are small and mostly in order. With sparse writes, FORWARD_RETRY_MS
+ * comes on top, and a lost reply must cost less than 5 s in all.
+ */
+export const SESSION_OVERTAKEN_MS = 2_500;
 
 /**
  * The size with which a request counts against the limits for waiting and forwarded requests. A large request, which is

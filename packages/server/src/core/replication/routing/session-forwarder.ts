@@ -18,7 +18,7 @@ import type { ForwardReply } from "../messages/index.ts";
 import type { OverdueCheck, Request } from "../replica/index.ts";
 import type { Deliver, ForwardDependencies } from "./dependencies.ts";
 import type { InFlightLimit } from "./in-flight-limit.ts";
-import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
+import { COORDINATOR_QUEUE_MS, FORWARD_RETRY_MS, SESSION_OVERTAKEN_MS } from "./limits.ts";
 import { noLeaderError } from "./no-leader.ts";
 import { OutgoingRequest } from "./outgoing-request.ts";
 import type { ReplyOffer } from "./reply-receiver.ts";
@@ -449,7 +449,7 @@ function seemsLost(
   const oldest = sentCount > 0 ? writes[0] : undefined;
   if (oldest === undefined && !isOpening) return false;
   if (nowMs - Math.max(activeMs, queuedUntilMs) >= FORWARD_RETRY_MS + (isOpening ? 0 : extraMs)) return true;
-  return oldest !== undefined && completedSentMs - Math.max(oldest.sentMs, queuedUntilMs) >= FORWARD_OVERTAKEN_MS;
+  return oldest !== undefined && completedSentMs - Math.max(oldest.sentMs, queuedUntilMs) >= SESSION_OVERTAKEN_MS;
 }
 
 /**
