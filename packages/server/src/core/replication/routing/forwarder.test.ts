@@ -565,9 +565,8 @@ test("a write that every leader gave back had no effect, however often it was se
 test.each([500, 1_200, 1_950])(
   "a write whose reply was lost completes within 5 s if another one follows every %i ms",
   (gapMs) => {
-    write("first");
-    serve();
     write("lost");
+    serve();
     applySilently(1);
     for (now = 50; now < 5_000; now += 50) {
       if (now % gapMs === 0) write(`w${now}`);
