@@ -10,5 +10,5 @@ export { type CauseKind, failsItsPlace } from "./kinds.ts";
 export { Observer, type Source } from "./observer.ts";
 export type { Place } from "./place.ts";
 export { type Cause, describeCause, FaultRecord, type Period } from "./record.ts";
-export { replicaSource } from "./replica-source.ts";
+export { indexProgressOf, replicaSource } from "./replica-source.ts";
 export { hostSource, networkSource, votersSource } from "./sources.ts";

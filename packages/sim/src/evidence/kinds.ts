@@ -31,7 +31,10 @@ const FAILS_ITS_PLACE = {
   "needs a snapshot": true,
   /** It still stores and votes. But a group cannot serve if all its working voters lag. */
   "lags in applying": false,
-  /** It leads, has applied the entries of earlier terms, and is slow with its own. A leader does not hand over for that. */
+  /**
+   * It leads, and is slow with the entries of its own term, or holds writes back while its search indexes catch up. A
+   * leader does not hand over for that.
+   */
   "leader overloaded": false,
   /** It has led, and must apply its backlog to learn the outcome of its proposals. Its node's writes wait for that. */
   "former leader lags": false,

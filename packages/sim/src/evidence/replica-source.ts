@@ -16,6 +16,17 @@ interface Progress {
   appliedMs: number;
 }
 
+/** The time for which a leader's indexes have held back its writes. */
+interface IndexBacklog {
+  readonly sinceMs: number;
+  progress: string;
+  progressMs: number;
+}
+
+/** Returns a text that changes whenever one of the replica's indexes scans keys, commits documents or ends a merge. */
+export const indexProgressOf = ({ indexes }: Replica): string =>
+  (indexes?.statuses ?? []).map((index) => `${index.indexedShare} ${index.documents} ${index.segments}`).join();
+
 /** The state of the replicas. It uses their log positions, and not the node's own estimates, which are under test. */
 export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
   const progresses = new WeakMap<Replica, Progress>();
@@ -26,6 +37,18 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
     if (applied !== progress.applied) Object.assign(progress, { applied, appliedMs: nowMs });
     if (applied >= progress.committed) Object.assign(progress, { committed, committedMs: nowMs });
     return nowMs - progress.committedMs > LAG_MS && nowMs - progress.appliedMs < STUCK_MS;
+  };
+  const backlogs = new WeakMap<Replica, IndexBacklog>();
+  const awaitsIndexes = (replica: Replica): boolean => {
+    if (!replica.leads || replica.indexes?.slowsWrites !== true) {
+      backlogs.delete(replica);
+      return false;
+    }
+    const [{ nowMs }, progress] = [world, indexProgressOf(replica)];
+    const backlog = backlogs.get(replica) ?? { sinceMs: nowMs, progress, progressMs: Number.NEGATIVE_INFINITY };
+    backlogs.set(replica, backlog);
+    if (progress !== backlog.progress) Object.assign(backlog, { progress, progressMs: nowMs });
+    return nowMs - backlog.sinceMs > LAG_MS && nowMs - backlog.progressMs < STUCK_MS;
   };
   const needsSnapshot = ({ group, lastIndex }: Replica): boolean =>
     hosts.some(({ node }) => node?.replicaOf(group)?.leads === true && node.log.first(group) > lastIndex + 1);
@@ -40,6 +63,7 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
         const isLagging = lags(replica);
         const isSlow = isLagging || slowApplying.entryMs > 0;
         if (isLagging) report("lags in applying", { host, group });
+        if (awaitsIndexes(replica)) report("leader overloaded", { host, group });
         if (!replica.leads) {
           if (isSlow && replica.requests.hasWritesInDoubt) report("former leader lags", { host, group });
           continue;

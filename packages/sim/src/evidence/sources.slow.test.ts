@@ -1,8 +1,11 @@
 import { groupId } from "sherd/core/base";
-import { expect, test } from "vitest";
+import { SegmentFile } from "sherd/core/storage/store";
+import { expect, onTestFinished, test } from "vitest";
+import { patched } from "../bugs/index.ts";
 import { beginLongCommand } from "../faults/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { Scenario } from "../testing/scenario.ts";
+import { CREATE, SearchScenario } from "../testing/search-scenario.ts";
 import { keyOf } from "./record.ts";
 
 type Strike = (run: Scenario, one: SimHost, other: SimHost) => unknown;
@@ -65,4 +68,26 @@ test("a replica lags once it is a second behind, but not while it is stuck", () 
   follower.slowApplying.entryMs = 60_000;
   writeFor(3_000);
   expect(lags()).toBe(false);
+});
+
+test.each([
+  { segmentMs: 10, isOverloaded: false },
+  { segmentMs: 1_500, isOverloaded: true },
+  { segmentMs: 60_000, isOverloaded: false },
+])("an index that stores a segment in $segmentMs ms overloads its leader: $isOverloaded", (expected) => {
+  const run = new SearchScenario({ limits: { tailBytes: 64 } });
+  const { world, cluster } = run;
+  const slowly = patched(SegmentFile, ({ whenWritten }) => ({
+    whenWritten(isLast, done) {
+      whenWritten.call(this, isLast, () => world.after(expected.segmentMs, () => run.host.process!.run(done)));
+    },
+  }));
+  run.ask(CREATE);
+  onTestFinished(slowly.patch!());
+  for (let at = 0; at < 80; at += 1) {
+    run.post([`HSET d:${at} t a n ${at}`]);
+    run.runFor(100);
+  }
+  const causes = cluster.evidence.during({ fromMs: world.nowMs - 5_000, untilMs: world.nowMs });
+  expect(causes.some(({ kind }) => kind === "leader overloaded")).toBe(expected.isOverloaded);
 });

@@ -5,6 +5,7 @@ import { readSearchReply, SEARCH_REQUEST_CODEC } from "sherd/core/execution/stat
 import type { Node } from "sherd/core/node";
 import type { Replica } from "sherd/core/replication/replica";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import { indexProgressOf } from "../evidence/index.ts";
 import { outcomeOf } from "../excuses/index.ts";
 import type { SimHost, SimProcess } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
@@ -307,11 +308,17 @@ export class SearchWorkload implements Workload {
     return results[0] as Result;
   }
 
+  /** A build waits for merges, and a slow engine needs many seconds for each. So the timeout applies to their progress. */
   #until(invariant: string, problem: () => string | undefined): void {
     const world = this.#world;
-    const endMs = world.nowMs + LIVENESS_MS;
+    const progress = (): string => this.#stage.intactHosts().flatMap(searchableOn).map(indexProgressOf).join();
+    const firstSeenMs = new Map([[progress(), world.nowMs]]);
     for (let left = problem(); left !== undefined; left = problem()) {
-      if (world.nowMs > endMs) throw new Violation(invariant, `after ${LIVENESS_MS} ms, ${left}`);
+      const state = progress();
+      const sinceMs = firstSeenMs.get(state) ?? world.nowMs;
+      if (world.nowMs - sinceMs > LIVENESS_MS)
+        throw new Violation(invariant, `after ${LIVENESS_MS} ms without progress, ${left}`);
+      firstSeenMs.set(state, sinceMs);
       world.runFor(POLL_MS);
     }
   }
