@@ -69,7 +69,8 @@ export class ShardWatch {
   get isSuspect(): boolean {
     const sinceMs = this.#cluster.world.nowMs - SUSPECT_MS;
     return [...this.#writes].some(
-      ([{ host }, write]) => write.sinceMs <= sinceMs && !this.#isExcused(host, write.groups, SUSPECT_MS),
+      ([{ host, sentMs }, write]) =>
+        write.sinceMs <= sinceMs && !this.#isExcused(host, write.groups, SUSPECT_MS, sentMs),
     );
   }
 
@@ -82,10 +83,10 @@ export class ShardWatch {
     if (isJudged(WAIT_MS_MAX)) coverage.count(SECONDS.judged);
   }
 
-  #isExcused({ name }: SimHost, groups: Iterable<GroupId>, lastMs: number): boolean {
+  #isExcused({ name }: SimHost, groups: Iterable<GroupId>, lastMs: number, sentMs?: number): boolean {
     const { evidence, world } = this.#cluster;
     const period = { fromMs: world.nowMs - lastMs, untilMs: world.nowMs };
-    return [...groups].some((group) => excusesOf(evidence, { ...period, host: name, group }).length > 0);
+    return [...groups].some((group) => excusesOf(evidence, { ...period, host: name, group, sentMs }).length > 0);
   }
 
   stop(): void {
@@ -96,7 +97,7 @@ export class ShardWatch {
   #judge({ host, lastError, sentMs }: Probe, { sinceMs, groups }: Write): void {
     const { evidence, world } = this.#cluster;
     const { nowMs } = world;
-    if (this.#isExcused(host, groups, WAIT_MS_MAX)) return;
+    if (this.#isExcused(host, groups, WAIT_MS_MAX, sentMs)) return;
     const causes = evidence.during({ fromMs: sinceMs, untilMs: nowMs }).slice(-CAUSES_SHOWN);
     const lines = [
       `A write to group ${[...groups].join(" or ")} through ${host.name} has waited since ${Math.round(sinceMs)} ms.`,

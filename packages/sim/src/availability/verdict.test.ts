@@ -5,7 +5,7 @@ import { excusesOf } from "./verdict.ts";
 /** By default, a cause lasts from just before the wait. */
 type Entry = readonly [kind: CauseKind, place: Place, fromMs?: number, untilMs?: number];
 
-const WAIT = { group: 1, host: "a", fromMs: 20_000, untilMs: 25_000 };
+const WAIT = { group: 1, host: "a", sentMs: 15_000, fromMs: 20_000, untilMs: 25_000 };
 
 const replica = (kind: CauseKind, host: string, group = 1): Entry => [kind, { host, group }];
 const link = (kind: CauseKind, host: string, to: string, fromMs?: number): Entry => [
@@ -14,6 +14,7 @@ const link = (kind: CauseKind, host: string, to: string, fromMs?: number): Entry
   fromMs ?? 19_000,
 ];
 const LOCKED = replica("keys locked", "c");
+const lockedUntil = (untilMs: number): Entry => ["keys locked", { host: "c", group: 1 }, 10_000, untilMs];
 const OTHER_GROUP_DOWN: readonly Entry[] = [
   ["down", { host: "d" }],
   ["down", { host: "e" }],
@@ -52,6 +53,9 @@ test.each<[string, boolean, readonly Entry[]]>([
   ["keys are locked", false, [LOCKED]],
   ["another group has no quorum", false, OTHER_GROUP_DOWN],
   ["keys are locked, and another group has no quorum", true, [LOCKED, ...OTHER_GROUP_DOWN]],
+  ["the write has met a lock", false, [lockedUntil(16_000)]],
+  ["the write has met a lock, and another group has no quorum", true, [lockedUntil(16_000), ...OTHER_GROUP_DOWN]],
+  ["a lock ended before the write, and another group has no quorum", false, [lockedUntil(14_000), ...OTHER_GROUP_DOWN]],
   ["keys are locked, and a link between leaders is slow", true, [LOCKED, link("link slow", "d", "c")]],
   ["keys are locked, and messages are lost", true, [LOCKED, link("message lost", "d", "c")]],
   ["another group is locked and has no quorum", false, [replica("keys locked", "d", 2), ...OTHER_GROUP_DOWN]],

@@ -18,6 +18,8 @@ export const SECONDS = {
 export interface Wait extends Period {
   readonly host: string;
   readonly group: number;
+  /** When the write in flight was sent, which may be before the period. */
+  readonly sentMs?: number | undefined;
 }
 
 /** Returns the causes that excuse the wait. If there are none, the write should have been served. */
@@ -35,7 +37,10 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
   const leaders = causes.filter(({ kind }) => kind === "leading");
   const own = leaders.filter(({ place }) => place.group === wait.group);
   const links = faultyLinksTo(record, own, [wait.host], wait);
-  const locks = causes.filter(({ kind, place }) => kind === "keys locked" && place.group === wait.group);
+  // A write that has met a lock goes to the coordinator, and waits in its queue even after that lock has ended.
+  const locks = record
+    .during({ fromMs: Math.min(fromMs, wait.sentMs ?? fromMs), untilMs })
+    .filter(({ kind, place }) => kind === "keys locked" && place.group === wait.group);
   if (links.length > 0 || locks.length === 0) return links;
   // A lock lasts until the coordinator and the batch's other shards have done their parts.
   const hosts = leaders.flatMap(({ place }) => place.host ?? []);
