@@ -39,12 +39,13 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
     return nowMs - progress.committedMs > LAG_MS && nowMs - progress.appliedMs < STUCK_MS;
   };
   const backlogs = new WeakMap<Replica, IndexBacklog>();
-  const awaitsIndexes = (replica: Replica): boolean => {
+  // An index may wait for a long merge, also of another shard's index, so the node's reads of blocks count as progress.
+  const awaitsIndexes = (replica: Replica, store: SimHost["store"]): boolean => {
     if (!replica.leads || replica.indexes?.slowsWrites !== true) {
       backlogs.delete(replica);
       return false;
     }
-    const [{ nowMs }, progress] = [world, indexProgressOf(replica)];
+    const [{ nowMs }, progress] = [world, `${store?.stats.indexBlockReads} ${indexProgressOf(replica)}`];
     const backlog = backlogs.get(replica) ?? { sinceMs: nowMs, progress, progressMs: Number.NEGATIVE_INFINITY };
     backlogs.set(replica, backlog);
     if (progress !== backlog.progress) Object.assign(backlog, { progress, progressMs: nowMs });
@@ -53,7 +54,7 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
   const needsSnapshot = ({ group, lastIndex }: Replica): boolean =>
     hosts.some(({ node }) => node?.replicaOf(group)?.leads === true && node.log.first(group) > lastIndex + 1);
   return (report) => {
-    for (const { name: host, node, process, slowApplying } of hosts) {
+    for (const { name: host, node, store, process, slowApplying } of hosts) {
       for (const replica of node?.replicas() ?? []) {
         const { group, stopped, serves, transfers } = replica;
         if (!serves) report(stopped === undefined ? "replica vote-only" : "replica stopped", { host, group });
@@ -63,7 +64,7 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
         const isLagging = lags(replica);
         const isSlow = isLagging || slowApplying.entryMs > 0;
         if (isLagging) report("lags in applying", { host, group });
-        if (awaitsIndexes(replica)) report("leader overloaded", { host, group });
+        if (awaitsIndexes(replica, store)) report("leader overloaded", { host, group });
         if (!replica.leads) {
           if (isSlow && replica.requests.hasWritesInDoubt) report("former leader lags", { host, group });
           continue;
