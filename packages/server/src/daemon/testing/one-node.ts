@@ -18,6 +18,7 @@ export class OneNode {
   readonly #root: string;
   readonly #file: ClusterFile;
   readonly #directory: DataDirectory;
+  #hasStarted = false;
 
   private constructor(root: string, file: ClusterFile, directory: DataDirectory) {
     this.#root = root;
@@ -32,9 +33,11 @@ export class OneNode {
     return new OneNode(root, file, await openDataDirectory(join(root, "a"), file, "a"));
   }
 
-  /** Ports that are not given are picked by the system. */
+  /** Call this for each start, which gets a new boot counter as in the daemon. Ports that are not given are picked by the system. */
   config(ports: Partial<typeof ANY_PORTS>): NodeConfig {
-    const { identity, levels, path } = this.#directory;
+    const { levels, path } = this.#directory;
+    const identity = this.#hasStarted ? this.#directory.incrementBootCounter() : this.#directory.identity;
+    this.#hasStarted = true;
     const [node] = this.#file.nodes;
     const addresses = { ...addressesOf(node!), ...ANY_PORTS, ...ports };
     this.#directory.writeRunFile({ addresses, startedAtMs: Date.now() });
