@@ -89,7 +89,6 @@ const afterPause = (row: Row): Row => ({ ...row, clientOf: "proxy", when: (it) =
 
 const OF_NODES: Table = {
   outage: hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) /, "faults", ...OUTAGE)),
-  "outage during a write": hidden({ ...refusal(/^INDETERMINATE /, "faults", ...OUTAGE), outcome: "unknown" }),
   // A node leaves the repetition of a write in a client's session to that client, also after a leadership transfer.
   // It replies as soon as it has lost the old leader, which may be before the new one is elected.
   "new leader during a session's write": hidden({
@@ -97,6 +96,7 @@ const OF_NODES: Table = {
     when: ({ command }) => command === "sherd.once",
     outcome: "unknown",
   }),
+  "outage during a write": hidden({ ...refusal(/^INDETERMINATE /, "faults", ...OUTAGE), outcome: "unknown" }),
   "users not loaded": hidden({ ...refusal(/^LOADING /, "faults", ...OUTAGE), groups: [META_GROUP] }),
   "map outdated": hidden({
     ...refusal(/^CLUSTERDOWN (Slots have moved|This node has not received the cluster map)/, "faults", ...OUTAGE),
