@@ -99,13 +99,16 @@ class StallScenario extends Scenario {
     return this.events.filter((event) => event.host === host && event.kind.includes("stall")).map(({ text }) => text);
   }
 
-  /** Checks that the finding appears, outlasts the timeouts of requests, leaves all nodes ready, and ends with the fault. */
+  /** Checks that the finding appears, outlasts the timeouts of requests, leaves all nodes serving, and ends with the fault. */
   expectStall(host: SimHost, repair: () => void): void {
     const text = "requests to shard 1 keep waiting or timing out";
     for (const ms of [7_000, 4_000, 20_000]) {
       this.runFor(ms);
       expect(host.node?.status().problems).toEqual([{ kind: "requests-stalled", unready: false, text }]);
-      expect(this.cluster.hosts.map(({ node }) => node?.status().ready)).toEqual([true, true, true]);
+      expect(this.cluster.hosts.map(({ node }) => node?.inspect().notServing)).toEqual([[], [], []]);
+      // A follower that waits for the same row could not take over.
+      const isReady = ({ node }: SimHost): boolean => node?.replicaOf(this.group)?.applyLagMs === 0;
+      expect(this.cluster.hosts.map(({ node }) => node?.status().ready)).toEqual(this.cluster.hosts.map(isReady));
     }
     repair();
     this.runFor(22_000);

@@ -38,6 +38,11 @@ test.each<[string, boolean, readonly Entry[]]>([
   ["the client's node has started", false, [["starting", { host: "a" }, 19_000, 19_999]]],
   ["the quorum needs a snapshot", true, [["down", { host: "c" }], replica("needs a snapshot", "b")]],
   ["the quorum has a stopped replica", true, [["down", { host: "c" }], replica("replica stopped", "b")]],
+  [
+    "the only electable voter lags",
+    true,
+    [["down", { host: "c" }], replica("lags in applying", "b"), replica("outvoted by a laggard", "a")],
+  ],
   ["one voter of the quorum lags", false, [["down", { host: "c" }], replica("lags in applying", "b")]],
   [
     "all voters of the quorum lag",

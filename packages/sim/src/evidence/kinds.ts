@@ -31,6 +31,8 @@ const FAILS_ITS_PLACE = {
   "needs a snapshot": true,
   /** It still stores and votes. But a group cannot serve if all its working voters lag. */
   "lags in applying": false,
+  /** Its log is shorter than that of a laggard which may not campaign yet. */
+  "outvoted by a laggard": false,
   /**
    * It leads, and is slow with the entries of its own term, or holds writes back while its search indexes catch up. A
    * leader does not hand over for that.
@@ -74,3 +76,7 @@ const FAILS_ITS_PLACE = {
 export type CauseKind = keyof typeof FAILS_ITS_PLACE;
 
 export const failsItsPlace = (kind: CauseKind): boolean => FAILS_ITS_PLACE[kind];
+
+/** Whether the replica counts for a quorum, but cannot serve as its leader. */
+export const preventsLeading = (kind: CauseKind): boolean =>
+  kind === "lags in applying" || kind === "outvoted by a laggard";

@@ -1,4 +1,4 @@
-import { type CauseKind, failsItsPlace } from "./kinds.ts";
+import { type CauseKind, failsItsPlace, preventsLeading } from "./kinds.ts";
 import { concerns, describePlace, type Place } from "./place.ts";
 import { hasConnectedQuorum, type Voters } from "./quorums.ts";
 
@@ -100,7 +100,7 @@ export class FaultRecord {
    * host and the links between them worked throughout the period, and one of that quorum kept up with applying.
    */
   causesOfOutage(service: Service): readonly Cause[] {
-    const causes = this.causesOf(service).filter(({ kind }) => failsItsPlace(kind) || kind === "lags in applying");
+    const causes = this.causesOf(service).filter(({ kind }) => failsItsPlace(kind) || preventsLeading(kind));
     return this.#leaveQuorum(causes, service) ? [] : causes;
   }
 
@@ -113,7 +113,7 @@ export class FaultRecord {
   #leaveQuorum(causes: readonly Cause[], service: Service): boolean {
     const places = {
       failed: causes.filter(({ kind }) => failsItsPlace(kind)).map(({ place }) => place),
-      lagging: causes.filter(({ kind }) => kind === "lags in applying").map(({ place }) => place),
+      lagging: causes.filter(({ kind }) => preventsLeading(kind)).map(({ place }) => place),
     };
     const groups = service.group === undefined ? [...this.#memberships.keys()] : [service.group];
     const hasQuorum = (group: number): boolean => {

@@ -1,7 +1,8 @@
+import { NO_REPLICA } from "sherd/core/base";
 import type { Replica } from "sherd/core/replication/replica";
 import type { SimHost } from "../node/index.ts";
 import type { World } from "../world/index.ts";
-import type { Source } from "./observer.ts";
+import type { Report, Source } from "./observer.ts";
 
 /** A replica lags if it has not applied what it knew to be committed this long ago. */
 const LAG_MS = 1_000;
@@ -27,11 +28,22 @@ interface IndexBacklog {
 export const indexProgressOf = ({ indexes }: Replica): string =>
   (indexes?.statuses ?? []).map((index) => `${index.indexedShare} ${index.documents} ${index.segments}`).join();
 
+/**
+ * A laggard must not campaign before it has applied a committed membership change. It votes for no replica with a shorter
+ * log either, so those cannot be elected by a quorum that needs it.
+ */
+function reportOutvoted(laggard: Replica, committed: number, hosts: readonly SimHost[], report: Report): void {
+  const { group, applied, leader, lastIndex, failures } = laggard;
+  if (leader !== NO_REPLICA || failures.lastConfChange <= applied || failures.lastConfChange > committed) return;
+  for (const { name: host, node } of hosts)
+    if ((node?.replicaOf(group)?.lastIndex ?? lastIndex) < lastIndex) report("outvoted by a laggard", { host, group });
+}
+
 /** The state of the replicas. It uses their log positions, and not the node's own estimates, which are under test. */
 export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
   const progresses = new WeakMap<Replica, Progress>();
-  const lags = (replica: Replica): boolean => {
-    const [{ nowMs }, { applied, committed }] = [world, replica];
+  const lags = (replica: Replica, committed: number): boolean => {
+    const [{ nowMs }, { applied }] = [world, replica];
     const progress = progresses.get(replica) ?? { committed, committedMs: nowMs, applied, appliedMs: nowMs };
     progresses.set(replica, progress);
     if (applied !== progress.applied) Object.assign(progress, { applied, appliedMs: nowMs });
@@ -61,7 +73,10 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
         if (stopped !== undefined) continue;
         if (transfers.isReceiving || transfers.installing) report("receiving a snapshot", { host, group });
         else if (needsSnapshot(replica)) report("needs a snapshot", { host, group });
-        const isLagging = lags(replica);
+        // `replica.committed` is 0 after a start, until the commit index changes.
+        const committed = node?.components.host.commitIndexOf(group) ?? 0;
+        const isLagging = lags(replica, committed);
+        if (isLagging) reportOutvoted(replica, committed, hosts, report);
         const isSlow = isLagging || slowApplying.entryMs > 0;
         if (isLagging) report("lags in applying", { host, group });
         if (awaitsIndexes(replica, store)) report("leader overloaded", { host, group });
