@@ -43,27 +43,27 @@ const FAILS_ITS_PLACE = {
   // A group
   "leader busy": true,
   "group's messages lost": true,
-  // No faults, but what `excuses/` needs to know besides them. First, of a replica
+  // The remaining kinds are no faults, but `excuses/` needs them too. These describe a replica.
   leading: false,
   elected: false,
   /** An election has begun, and may not have ended yet. */
   "term raised": false,
   "keys locked": false,
-  // Of a host
+  // These describe a host.
   "level not raised": false,
   "no coordinator": false,
   "ceiling exceeded": false,
   "slots moving": false,
-  // Of a proxy, whose name is the host of the place. A node that it uses is at the other end of the link.
+  // These describe a proxy, whose name is the host of the place. A node that it uses is at the other end of the link.
   "node in use": false,
   "node changed": false,
-  // Of keys
+  // These describe keys.
   "slots handed over": false,
   "watch lost": false,
   "write without a session": false,
   /** The key is the script's SHA-1. */
   "script not loaded": false,
-  // Of the whole cluster
+  // These describe the whole cluster.
   "FLUSHALL in flight": false,
   "SCRIPT FLUSH in flight": false,
   "small session limits": false,
