@@ -344,6 +344,9 @@ const FIRST_LEVELS = {
   // Level 9: search
   /** The definition of an index may have SCORE_FIELD. */
   hasScoreFields: 9,
+  // Level 9: pipelines
+  /** Any read for which `mayBeLogged` holds may be logged, within the limits of a logged read. */
+  logsAnyRead: 9,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -231,6 +231,7 @@ export {
   LOGGED_READ_OPCODES_FROM,
   LOGGED_READ_REPLY_BYTES_MAX,
   LOGGED_READ_WORK_BYTES_MAX,
+  mayBeLogged,
 } from "./machinery/spec/logged-reads.ts";
 export { AsyncReply, type NodeHandler, type NodeHandlers } from "./machinery/spec/node-handler.ts";
 export { maySetTtl } from "./machinery/spec/ttl-use.ts";

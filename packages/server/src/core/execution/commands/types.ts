@@ -254,6 +254,8 @@ export interface CommandSpec {
   readonly runsInSlices?: boolean;
   /** True if the command only inspects its keys, and so does not reset their idle times, as in Redis. */
   readonly keepsIdleTime?: boolean;
+  /** True for a read that reports how a replica holds a key. Replicas need not agree on that, so it is not logged. */
+  readonly describesReplica?: boolean;
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
   readonly isOnCollection?: boolean;
 }
@@ -263,8 +265,8 @@ export interface CommandSpec {
  * - "long": its work can grow with the stored data, however short its arguments are. It never joins other requests at
  *   the coordinator, where it would delay all cross-shard requests.
  * - "short": it touches only the strings or elements that its arguments name, or a few more.
- * - "lookup": a short and simple read whose reply is usually small. It may be logged, so every replica may run it, and
- *   an exception in it then stops the shard. The set of lookups is part of the log's format: a change needs a rule.
+ * - "lookup": a short read that may be logged from format level 4 on, while others need level 9. No command joins
+ *   this set, which is part of the log's format.
  * - "script": only its earlier runs can tell.
  * - A function: it is long or short depending on its arguments.
  */

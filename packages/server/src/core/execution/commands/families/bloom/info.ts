@@ -115,6 +115,7 @@ export const bloomInfoCommands: readonly CommandSpec[] = defineCommands("bloom",
     keyUses: ["RO access"],
     replies: ["array"],
     cost: NO_SCAN_OR_COPY,
+    describesReplica: true,
     run: debug,
   },
 ]);

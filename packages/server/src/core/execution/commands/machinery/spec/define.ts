@@ -37,6 +37,7 @@ export type ShardCommand = ClientCommand &
     | "events"
     | "runsInSlices"
     | "keepsIdleTime"
+    | "describesReplica"
   > & {
     readonly level: FixedLevel;
     /** The handler for a large input, which can pause. It takes precedence over `run`. */
@@ -142,6 +143,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     cost: { values, workAtMost, growth, workPerArgument },
     duration: fields.duration ?? "long",
     keepsIdleTime: fields.keepsIdleTime,
+    describesReplica: fields.describesReplica,
     tips: fields.tips,
     subcommands: fields.subcommands,
     commandsIn: fields.commandsIn,

@@ -3,7 +3,7 @@
  * (docs/inside/reads.md). To routing, sessions and the log it is a write with an opcode of its own.
  */
 
-import { firstLevelOf } from "../../../../base/index.ts";
+import { firstLevelOf, NEWEST_RULES } from "../../../../base/index.ts";
 import type { CommandSpec } from "../../types.ts";
 
 /** The opcode of a logged read is that of the read plus this number. */
@@ -15,6 +15,26 @@ export const LOGGED_READ_OPCODES_FROM = 0x8000;
  */
 export const LOGGED_READ_REPLY_BYTES_MAX: number = 64 * 1024;
 export const LOGGED_READ_WORK_BYTES_MAX: number = 1024 * 1024;
+
+/** Of the internal reads, only the wrappers of read-only scripts stand for a client's command. */
+const hasLoggedForm = ({ opcode, flags, family, duration, describesReplica }: CommandSpec): boolean =>
+  opcode > 0 &&
+  flags.includes("readonly") &&
+  describesReplica !== true &&
+  (family !== "internal" || duration === "script");
+
+/**
+ * Whether a read may go into the log under the rule `logsAnyRead`, alone or in a transaction. That holds for read-only
+ * scripts and for all reads of declared keys, unless they block or describe a replica. Its cost is not judged here,
+ * because the limits of a logged read bound that. The number of arguments must fit the command's arity.
+ */
+export function mayBeLogged(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  if (!hasLoggedForm(spec)) return false;
+  const { blocks, derivedKeysIn, check } = spec;
+  if (blocks === undefined && derivedKeysIn === undefined) return true;
+  if (check?.(args, NEWEST_RULES) !== undefined) return false;
+  return blocks?.(args) === undefined && (derivedKeysIn?.(args).length ?? 0) === 0;
+}
 
 /** Returns the logged form of a command, or undefined if it has none. */
 export function defineLoggedRead(spec: CommandSpec | undefined): CommandSpec | undefined {
