@@ -112,9 +112,13 @@ test("a node starts with its saved users instead of those in its settings", () =
   const users = { version: 7, list: [{ name: "alice", rules: "on nopass ~\u00ff* &* +@all" }] };
   first.onMap({ ...plan, version: 9, users });
   first.onMap({ ...plan, version: 10, users: { version: 6, list: [] } });
-  const golden = readFileSync(new URL("golden/users", import.meta.url));
+  const golden = readFileSync(new URL("golden/users-with-checksum", import.meta.url));
   expect(Buffer.from(files.get("users") as Uint8Array).toString()).toBe(golden.toString());
   expect(new SavedUsers(diskOf(files)).startFrom(plan, given)).toEqual({ ...plan, users });
+  files.set("users", readFileSync(new URL("golden/users", import.meta.url)));
+  expect(new SavedUsers(diskOf(files)).startFrom(plan, given)).toEqual({ ...plan, users });
+  files.set("users", Buffer.from(golden.toString().replace('"version":7', '"version":6')));
+  expect(() => new SavedUsers(diskOf(files))).toThrow("does not match its checksum");
 });
 
 test("an unreadable users file fails the start, because ignoring it would disable authentication", () => {

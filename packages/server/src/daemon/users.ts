@@ -1,4 +1,4 @@
-import { latin1Bytes, SherdError, utf8, utf8Bytes } from "../core/base/index.ts";
+import { failsJsonChecksum, latin1Bytes, SherdError, utf8, utf8Bytes, withJsonChecksum } from "../core/base/index.ts";
 import type { Disk } from "../core/env/index.ts";
 import {
   changeRules,
@@ -93,7 +93,7 @@ export class SavedUsers {
   /** Saves the users if they changed. The synchronous, durable write is acceptable because changes are rare. */
   onMap({ users }: ClusterMap): void {
     if (users === undefined || users.version <= (this.#saved?.version ?? 0)) return;
-    this.#disk.writeFile(FILE, utf8Bytes(`${JSON.stringify({ format: FORMAT, ...users })}\n`));
+    this.#disk.writeFile(FILE, withJsonChecksum(utf8Bytes(JSON.stringify({ format: FORMAT, ...users }))));
     this.#saved = users;
   }
 }
@@ -101,6 +101,7 @@ export class SavedUsers {
 function decode(bytes: Uint8Array): UserList {
   const corrupt = (why: string): SherdError =>
     new SherdError("SHERD_DATA_FORMAT", `The file ${FILE} in the data directory cannot be read (${why}).`);
+  if (failsJsonChecksum(bytes)) throw corrupt("it does not match its checksum");
   let plain: Partial<UserList> & { readonly format?: unknown };
   try {
     plain = JSON.parse(utf8(bytes)) as typeof plain;

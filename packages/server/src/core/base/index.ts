@@ -48,6 +48,7 @@ export { Glob } from "./glob.ts";
 export { hashTagOfSlot } from "./hash-tags.ts";
 export * from "./ids.ts";
 export { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
+export { failsJsonChecksum, withJsonChecksum } from "./json-checksum.ts";
 export * from "./large-requests.ts";
 export {
   isFrozenLevel,

@@ -1,3 +1,4 @@
+import { failsJsonChecksum, SherdError, withJsonChecksum } from "../../base/index.ts";
 import type { Disk } from "../../env/index.ts";
 import { decodeMap, encodeMap } from "./map.ts";
 import type { ClusterMap } from "./types.ts";
@@ -20,8 +21,10 @@ export class SavedMap {
   constructor(disk: Pick<Disk, "readFile" | "writeFile">) {
     this.#disk = disk;
     const bytes = disk.readFile(SAVED_MAP_FILE);
-    this.#saved =
-      bytes === undefined ? undefined : decodeMap(bytes, `the file ${SAVED_MAP_FILE} of the data directory`);
+    const where = `the file ${SAVED_MAP_FILE} of the data directory`;
+    if (bytes !== undefined && failsJsonChecksum(bytes))
+      throw new SherdError("SHERD_DATA_FORMAT", `The cluster map in ${where} does not match its checksum.`);
+    this.#saved = bytes === undefined ? undefined : decodeMap(bytes, where);
   }
 
   /** Returns the map to start from: the saved map if there is one, otherwise the plan. */
@@ -33,7 +36,7 @@ export class SavedMap {
   onMap(map: ClusterMap): void {
     if (map.membership === undefined && map.slotlessShards === undefined) return;
     if (map.version <= (this.#saved?.version ?? 0)) return;
-    this.#disk.writeFile(SAVED_MAP_FILE, encodeMap(map));
+    this.#disk.writeFile(SAVED_MAP_FILE, withJsonChecksum(encodeMap(map)));
     this.#saved = map;
   }
 }
