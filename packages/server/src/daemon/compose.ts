@@ -48,7 +48,7 @@ import { delayStop } from "./stop-delay.ts";
 import { controlCompression } from "./table-compression.ts";
 import { withTimeout } from "./timeout.ts";
 import { NodeTls } from "./tls.ts";
-import { ignoredUsers, SavedUsers } from "./users.ts";
+import { ignoredUsersWarning, SavedUsers } from "./users.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
 const readModule = (file: string): Uint8Array => readFileSync(new URL(file, WASM_FOLDER));
@@ -97,7 +97,7 @@ export const startNode: StartNode = async (config) => {
 
 /** Checks that the node's ports are protected, and loads its certificates. */
 async function secure(config: NodeConfig, map: ClusterMap, log: Env["log"]): Promise<NodeTls> {
-  const exposure = { ...config, passwords: hasPasswords(map.users?.list ?? []) };
+  const exposure = { ...config, passwords: hasPasswords(map.users?.list ?? [], config.users) };
   await checkExposure(exposure);
   const warning = await exposureWarning(exposure);
   if (warning !== undefined) log("warn", warning);
@@ -431,12 +431,11 @@ class ComposedNode implements RunningNode {
   #checkUsers(): void {
     const { config, node, env } = this.#parts;
     const { users } = node.map;
-    const names = users === undefined ? [] : ignoredUsers(config.users ?? [], users.list);
-    const text = `requirePass or aclFile is ignored for ${names.join(", ")}, because the cluster has stored users. Change them with ACL SETUSER or \`sherd acl load\`, or remove the setting`;
+    const text = users === undefined ? undefined : ignoredUsersWarning(config.users ?? [], users.list);
     const { collector } = node.components;
-    const before = collector.daemonProblems.length;
-    collector.daemonProblems = names.length === 0 ? [] : [{ kind: "setting-ignored", unready: false, text }];
-    if (collector.daemonProblems.length > before) env.log("warn", text);
+    const before = collector.daemonProblems[0]?.text;
+    collector.daemonProblems = text === undefined ? [] : [{ kind: "setting-ignored", unready: false, text }];
+    if (text !== undefined && text !== before) env.log("warn", text);
   }
 
   #checkDisk(): void {

@@ -71,6 +71,7 @@ function connectionLimits({ logger }: NodeConfig) {
 
 const configuredServerInfo = (config: NodeConfig) => ({
   ...processServerInfo(VERSION, { directory: config.dataDirectory, debugCommand: config.debugCommand ?? "no" }),
+  configuredUsers: config.users,
   reportedRole: config.reportedRole,
   openSentinel: config.openSentinel,
   respPortMode: config.respPortMode,

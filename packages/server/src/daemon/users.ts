@@ -1,6 +1,7 @@
 import { failsJsonChecksum, latin1Bytes, SherdError, utf8, utf8Bytes, withJsonChecksum } from "../core/base/index.ts";
 import type { Disk } from "../core/env/index.ts";
 import {
+  admitsAnyone,
   changeRules,
   DEFAULT_USER,
   DEFAULT_USER_RULES,
@@ -58,6 +59,17 @@ export function ignoredUsers(given: readonly UserInfo[], inForce: readonly UserI
     );
   };
   return given.filter(differs).map(({ name }) => utf8(latin1Bytes(name)));
+}
+
+/** Says how the configured users differ from the cluster's, and what to do. Returns undefined if they do not differ. */
+export function ignoredUsersWarning(given: readonly UserInfo[], inForce: readonly UserInfo[]): string | undefined {
+  const isOpen = (list: readonly UserInfo[]): boolean =>
+    list.every((user) => user.name !== DEFAULT_USER || admitsAnyone(parseUser(user)));
+  if (isOpen(inForce) && !isOpen(given))
+    return "only the nodes with requirePass or aclFile refuse clients without a password, because the cluster's default user has none. Give it one with `ACL SETUSER default >PASSWORD` or `sherd acl load`";
+  const names = ignoredUsers(given, inForce);
+  if (names.length === 0) return undefined;
+  return `requirePass or aclFile is ignored for ${names.join(", ")}, because the cluster has stored users. Change them with ACL SETUSER or \`sherd acl load\`, or remove the setting`;
 }
 
 const withoutPasswords = (rules: string): string =>

@@ -3,9 +3,9 @@ import { AccessLog } from "./access-log.ts";
 import { FailedLogins } from "./failed-logins.ts";
 import { PASSWORD_BYTES_MAX } from "./rules.ts";
 import { constantTimeEqual, type Secrets } from "./secrets.ts";
-import { DEFAULT_USER, DEFAULT_USER_RULES, parseUser, type StoredUser, type User } from "./user.ts";
+import { DEFAULT_USER, DEFAULT_USER_RULES, enforcedUser, type StoredUser, type User } from "./user.ts";
 
-const DEFAULT: User = parseUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES });
+const DEFAULT: StoredUser = { name: DEFAULT_USER, rules: DEFAULT_USER_RULES };
 
 /**
  * The ACL users of a node, as the cluster map defines them, and the authentication of clients.
@@ -18,14 +18,18 @@ export class Access {
   readonly log: AccessLog = new AccessLog();
   readonly failedLogins: FailedLogins = new FailedLogins(this.log, (name) => this.#users.has(name));
   readonly #secrets: Secrets;
+  readonly #configured: readonly StoredUser[];
   #stored: readonly StoredUser[] | undefined;
-  #users: ReadonlyMap<string, User> = new Map([[DEFAULT_USER, DEFAULT]]);
+  #users: ReadonlyMap<string, User>;
   #areUsersLoaded = false;
   #gaveUp = false;
   #waiting: (() => void)[] = [];
 
-  constructor(secrets: Secrets) {
+  /** `configured` has the users of the node's settings. If they keep anonymous clients out, no list admits those. */
+  constructor(secrets: Secrets, configured: readonly StoredUser[] = []) {
     this.#secrets = secrets;
+    this.#configured = configured;
+    this.#users = new Map([[DEFAULT_USER, enforcedUser(DEFAULT, configured)]]);
   }
 
   get secrets(): Secrets {
@@ -50,9 +54,7 @@ export class Access {
     if (stored === this.#stored && isUpToDate === this.#areUsersLoaded) return false;
     this.#areUsersLoaded = isUpToDate;
     this.#stored = stored;
-    const users = new Map<string, User>([
-      [DEFAULT_USER, this.#parseIfChanged({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES })],
-    ]);
+    const users = new Map<string, User>([[DEFAULT_USER, this.#parseIfChanged(DEFAULT)]]);
     for (const one of stored ?? []) users.set(one.name, this.#parseIfChanged(one));
     this.#users = new Map([...users].sort(([left], [right]) => (left < right ? -1 : 1)));
     if (!this.isAwaitingUsers) this.#releaseWaiting();
@@ -61,7 +63,7 @@ export class Access {
 
   #parseIfChanged(stored: StoredUser): User {
     const known = this.#users.get(stored.name);
-    return known?.rules === stored.rules ? known : parseUser(stored);
+    return known?.rules === stored.rules ? known : enforcedUser(stored, this.#configured);
   }
 
   /**

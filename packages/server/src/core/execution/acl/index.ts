@@ -19,6 +19,7 @@ export { impliedDenials } from "./missing-commands.ts";
 export { hashPasswordModifier, isHarmlessRule, userName } from "./rules.ts";
 export type { Secrets } from "./secrets.ts";
 export {
+  admitsAnyone,
   changeRules,
   DEFAULT_USER,
   DEFAULT_USER_RULES,

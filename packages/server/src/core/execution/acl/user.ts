@@ -186,8 +186,28 @@ export function describeUser({ rules }: StoredUser): ReturnType<Rules["describe"
 /** Formats a user as a line of ACL LIST or of an ACL file. */
 export const userLine = ({ name, rules }: StoredUser): string => `user ${name} ${rules}`;
 
-/** True if no command can be run without a password. If `list` lacks the default user, that user is unrestricted. */
-export function hasPasswords(list: readonly StoredUser[]): boolean {
-  if (!list.some(({ name }) => name === DEFAULT_USER)) return false;
-  return list.map(parseUser).every((user) => !user.enabled || !user.nopass || user.commands.size === 0);
+/** True if anonymous clients act as this user. */
+export const admitsAnyone = ({ name, enabled, nopass }: User): boolean => name === DEFAULT_USER && enabled && nopass;
+
+/**
+ * Returns a user of the cluster as a node enforces it. `configured` has the users of that node's settings. If they keep
+ * anonymous clients out and the cluster does not, their passwords apply, with the permissions of the cluster's user.
+ */
+export function enforcedUser(stored: StoredUser, configured: readonly StoredUser[]): User {
+  const user = parseUser(stored);
+  const given = admitsAnyone(user) ? configured.find(({ name }) => name === DEFAULT_USER) : undefined;
+  if (given === undefined) return user;
+  const { enabled, nopass, passwords } = parseUser(given);
+  return { ...user, enabled, nopass, passwords };
+}
+
+/**
+ * True if no command can be run without a password, on a node whose settings have the `configured` users. If `list`
+ * lacks the default user, that user is unrestricted.
+ */
+export function hasPasswords(list: readonly StoredUser[], configured: readonly StoredUser[] = []): boolean {
+  const hasDefault = list.some(({ name }) => name === DEFAULT_USER);
+  return [...list, ...(hasDefault ? [] : [{ name: DEFAULT_USER, rules: DEFAULT_USER_RULES }])]
+    .map((stored) => enforcedUser(stored, configured))
+    .every((user) => !user.enabled || !user.nopass || user.commands.size === 0);
 }

@@ -1,6 +1,6 @@
 import type { BudgetUse, MemoryBudget } from "../../base/index.ts";
 import type { FullCompactionControl } from "../../env/index.ts";
-import type { Access, Secrets, User } from "../../execution/acl/index.ts";
+import type { Access, Secrets, StoredUser, User } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type RespPortMode } from "../../replication/cluster/index.ts";
 import { type EventReader } from "../event-log/index.ts";
@@ -53,6 +53,8 @@ export interface ServerInfo {
   /** Returns the CPU time that the process has used. */
   cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
   readonly secrets: Secrets;
+  /** The users that `requirePass` and `aclFile` define. */
+  readonly configuredUsers?: readonly StoredUser[] | undefined;
   /** The node's data directory. */
   readonly directory: string;
   readonly debugCommand: DebugCommand;

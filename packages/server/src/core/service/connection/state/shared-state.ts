@@ -113,7 +113,7 @@ export class SharedState {
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
     node.onTick(() => this.input.tick());
-    this.access = new Access(serverInfo.secrets);
+    this.access = new Access(serverInfo.secrets, serverInfo.configuredUsers);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
     this.settings.searchDialect = serverInfo.searchDefaultDialect ?? 1;
     const clockMs = (): number => serverInfo.uptimeMs();
