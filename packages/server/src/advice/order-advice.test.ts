@@ -53,7 +53,7 @@ test.each([
   expect(adviceUnder(twice(PROXIED), last)).toMatchObject([
     {
       text: expect.stringMatching(`${percent}% of all .* in any order`),
-      command: "sherd proxy --ordered-pipelines no",
+      command: "sherd proxy --ordered-pipelines slot",
     },
   ]);
 });

@@ -16,9 +16,9 @@ const STALLED_SHARE_MIN = 0.1;
 const CLIENT_SHARE_MIN = 0.2;
 
 const COST =
-  "Their pipelined commands for different shards may then take effect in any order. That is safe if each caller waits for a reply before it sends a command that depends on it.";
-const PER_CONNECTION = `Turn the order off on their connections, or for all clients with \`CONFIG SET ordered-pipelines no\`. ${COST}`;
-const OPTION = "SHERD.OPTION ordered-pipelines no";
+  "Their pipelined commands and transactions may then take effect in any order, unless they share a key or a hash tag. That is safe if each caller waits for a reply before it sends a command that depends on it.";
+const PER_CONNECTION = `Keep only the order within each hash slot, on their connections or for all clients with \`CONFIG SET ordered-pipelines slot\`. ${COST}`;
+const OPTION = "SHERD.OPTION ordered-pipelines slot";
 
 const STALLED: Advice = {
   kind: "cluster-client-order",
@@ -78,8 +78,8 @@ function coordinatorAdvice(minutes: readonly Load[]): Advice[] {
     ...advise(
       "proxy-order",
       proxied,
-      `They came through proxies, and a proxy can turn the order off for only its own clients. ${COST}`,
-      "sherd proxy --ordered-pipelines no",
+      `They came through proxies, and a proxy can relax the order for only its own clients. ${COST}`,
+      "sherd proxy --ordered-pipelines slot",
     ),
     ...advise("connection-order", direct, `They came from clients without a proxy. ${PER_CONNECTION}`, OPTION),
   ];

@@ -80,7 +80,7 @@ test.for([
 
 test.each([
   ["--preset redis", /^$/],
-  ["--preset redis --nodes-per-host 2", /^warning: .* slower .*\n.*`--ordered-pipelines no`, which gives up .*\n$/],
+  ["--preset redis --nodes-per-host 2", /^warning: .* slower .*\n.*`--ordered-pipelines slot`, which gives up .*\n$/],
   ["--shards 1", /^For programs .*\n$/],
   ["--shards 2", /\nwarning: .* in any order.*\n`CONFIG SET ordered-pipelines yes` .*\n$/],
 ])("plan %s warns in two lines if there are several shards", async (flags, warning) => {

@@ -48,7 +48,7 @@ const ownOptions = (): Option[] => [
   ),
   new Option(
     "--ordered-pipelines <word>",
-    "let pipelined commands for different shards take effect in any order, so that shared connections scale (default: the cluster's setting)",
+    "relax the order of pipelined commands, so that shared connections scale; slot keeps the order of those that share a key or hash tag, and also scales with transactions (default: the cluster's setting)",
   ).choices(ORDER_CHOICES),
   new Option("--routing <word>", "send commands straight to the shards' leaders (default: yes)").choices(
     ROUTING_CHOICES,

@@ -195,7 +195,7 @@ describe("the order of a pipeline", () => {
     for (const senders of [all, [ordered]]) {
       for (const { client } of senders) client.ask(...spread);
       site.scenario.runFor(10_000);
-      expect(all.map(({ run }) => run.log.filter((line) => line.includes("--ordered-pipelines no")).length)).toEqual([
+      expect(all.map(({ run }) => run.log.filter((line) => line.includes("--ordered-pipelines slot")).length)).toEqual([
         1, 0, 0,
       ]);
     }

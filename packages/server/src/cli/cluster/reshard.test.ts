@@ -110,7 +110,7 @@ async function run(command: string, stages: Stage[], orderReply?: string): Promi
 }
 
 test.each([
-  [{ hasOneShard: true, isOrdered: true }, /^warning: .* slower .*\n.*`--ordered-pipelines no`.*\n$/],
+  [{ hasOneShard: true, isOrdered: true }, /^warning: .* slower .*\n.*`--ordered-pipelines slot`.*\n$/],
   [{ hasOneShard: true }, /^warning: .* in any order.*\n`CONFIG SET ordered-pipelines yes`.*\n$/],
   [{ isOrdered: true }, /^$/],
 ])("only the move to a second shard warns of shared connections: %j", async (stage, warning) => {

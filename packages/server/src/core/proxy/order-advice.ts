@@ -6,7 +6,7 @@ const COMMANDS_MIN = 1_000;
 const REPEAT_MS = 3_600_000;
 
 const MESSAGE =
-  "most commands take the slow path across shards only to keep the order of pipelines, so more shards will not make them faster; give each caller its own connection, or start the proxy with --ordered-pipelines no, after which pipelined commands for different shards may take effect in any order";
+  "most commands take the slow path across shards only to keep the order of pipelines, so more shards will not make them faster; give each caller its own connection, or start the proxy with --ordered-pipelines slot, after which pipelined commands may take effect in any order unless they share a key or a hash tag";
 
 /** Logs when `ordered-pipelines yes` keeps the proxy from sending most commands to their shards. */
 export class OrderAdvice {
