@@ -5,7 +5,7 @@ import type { Connection, ConnectionHandler } from "sherd/core/env";
 import { PROXY_TICK_MS, type ProxyOptions, type ProxySite, RedisProxy } from "sherd/core/proxy";
 import { type ClusterSettings, PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import type { ClientSocket, Connection as NodeConnection } from "sherd/core/service/connection";
-import type { Patience } from "../harness.ts";
+import type { Patience, Setup } from "../harness.ts";
 import type { SimHost, SimProcess, Sizes } from "../node/index.ts";
 import { makePlan } from "../plan.ts";
 import { Scenario } from "./scenario.ts";
@@ -218,6 +218,7 @@ export class ProxiedSite implements ProxySite {
     settings: Partial<ClusterSettings> = {},
     beside?: ProxiedSite,
     limits: Partial<Sizes> = {},
+    setup: Setup = {},
   ) {
     const id = clusterId((beside === undefined ? "a" : "b").repeat(40));
     const plan = { ...makePlan(3, shards), clusterId: id, settings: { ...PRESET_SETTINGS.redis, ...settings } };
@@ -234,7 +235,14 @@ export class ProxiedSite implements ProxySite {
             .subarray(0, count),
       },
     });
-    this.scenario = new Scenario(beside?.world ?? 97n, { log: LOG, sizes: limits, shards, plan, serverInfoOf });
+    this.scenario = new Scenario(beside?.world ?? 97n, {
+      ...setup,
+      log: LOG,
+      sizes: limits,
+      shards,
+      plan,
+      serverInfoOf,
+    });
     this.world = this.scenario.world;
     this.hosts = this.scenario.cluster.hosts;
     this.resolved = this.hosts;

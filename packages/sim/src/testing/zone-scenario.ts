@@ -1,6 +1,7 @@
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { patched } from "../bugs/cross-shard-bugs.ts";
+import type { Setup } from "../harness.ts";
 import { reliableNetwork } from "../network/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { NO_CHECKS } from "../node/watcher.ts";
@@ -17,7 +18,7 @@ const ONE_WAY_MS = [0.475, 0.525] as const;
 const SYNC_MS = [0.95, 1.05] as const;
 
 /** The shares are those of production. The windows are shorter, so that leaders move after fewer requests. */
-const SHORT_WINDOWS: TrafficLimits = {
+export const SHORT_WINDOWS: TrafficLimits = {
   windowMs: 90,
   attractingRequests: 4,
   attractingShare: 0.8,
@@ -37,6 +38,14 @@ export const ZONE_TIMING: Sabotage = patched(Random, ({ between }) => ({
   },
 }));
 
+/** A round trip between nodes and a sync each take 1 ms. `ZONE_TIMING` removes the other delays. */
+export const ZONE_SETUP: Setup = {
+  watch: () => ({ ...NO_CHECKS }),
+  diskWriteMs: SYNC_MS,
+  engineMs: [0.02, 0.02],
+  network: reliableNetwork(...ONE_WAY_MS),
+};
+
 const nothing = (): void => {};
 
 /**
@@ -46,15 +55,7 @@ const nothing = (): void => {};
 export class ZoneScenario extends Scenario {
   constructor(shards: number) {
     const limits = { store: { cacheBytesMax: 64 * MIB }, traffic: SHORT_WINDOWS };
-    super(1n, {
-      log: { segmentBytes: 8 * MIB },
-      sizes: limits,
-      shards,
-      watch: () => ({ ...NO_CHECKS }),
-      diskWriteMs: SYNC_MS,
-      engineMs: [0.02, 0.02],
-      network: reliableNetwork(...ONE_WAY_MS),
-    });
+    super(1n, { ...ZONE_SETUP, log: { segmentBytes: 8 * MIB }, sizes: limits, shards });
     const { hosts } = this.cluster;
     const offsetMs = Math.max(...hosts.map(({ clocks }) => clocks.wallOffsetMs));
     for (const { clocks } of hosts) clocks.wallOffsetMs = offsetMs;
