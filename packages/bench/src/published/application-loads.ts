@@ -18,6 +18,10 @@ const CALLERS = 32;
 /** The number of sessions, of rate limits and of locks. */
 const USERS = 10_000;
 const WINDOWS = 1_000;
+/** The number of profiles, and of rankings. */
+const COLLECTIONS = 1_000;
+const PROFILE = { name: "Ada", email: "ada@example.com", plan: "free", locale: "en", theme: "dark" };
+const RANKING = Array.from({ length: 10 }, (_, score) => [score, `player:${score}`]).flat();
 const SESSION = "x".repeat(500);
 const SESSION_SECONDS = 3_600;
 const JOB = "x".repeat(200);
@@ -46,12 +50,15 @@ async function execute(batch: ChainableCommander): Promise<void> {
   for (const [error] of replies) if (error) throw error;
 }
 
-/** Stores all sessions, so that a slow system reads as many values as a fast one. */
+/** Stores all sessions, profiles and rankings, so that a slow system reads as many values as a fast one. */
 export const fillSessions = (port: number): Promise<void> =>
   withClients(port, CALLERS, async (clients) => {
     const batches = clients.map((client) => client.pipeline());
     for (let user = 0; user < USERS; user += 1) {
       batches[user % CALLERS]?.set(`session:${user}`, SESSION, "EX", SESSION_SECONDS);
+    }
+    for (let at = 0; at < COLLECTIONS; at += 1) {
+      batches[at % CALLERS]?.hset(`profile:${at}`, PROFILE).zadd(`ranking:${at}`, ...RANKING);
     }
     await Promise.all(batches.map(execute));
   });
@@ -65,6 +72,27 @@ const session: Step = async (client, random) => {
     ? client.set(key, SESSION, "EX", SESSION_SECONDS)
     : client.expire(key, SESSION_SECONDS));
 };
+
+/** Adds a command to every fifth session, which makes it about a tenth of all commands. */
+const sessionWith =
+  (other: Step): Step =>
+  async (client, random) => {
+    await session(client, random);
+    if (random.below(5) === 0) await other(client, random);
+  };
+
+const readProfile: Step = async (client, random) => {
+  const { name } = await client.hgetall(`profile:${random.below(COLLECTIONS)}`);
+  if (name !== PROFILE.name) throw new Error("HGETALL did not find a profile that was stored");
+};
+
+const readRanking: Step = async (client, random) => {
+  const players = await client.zrange(`ranking:${random.below(COLLECTIONS)}`, "0", "9");
+  if (players.length === 0) throw new Error("ZRANGE did not find a ranking that was stored");
+};
+
+const publish: Step = (client) => client.publish("news", JOB);
+const ping: Step = (client) => client.ping();
 
 const readSessions = async (client: Redis, random: SeededRandom, count: number): Promise<void> => {
   const values = await client.mget(Array.from({ length: count }, () => `session:${random.below(USERS)}`));
@@ -129,6 +157,10 @@ export const APPLICATION_LOADS: readonly [ApplicationLoad, ...ApplicationLoad[]]
     run: pooled((client, random) => readSessions(client, random, 20)),
   },
   { name: "session, shared connection", isHeadline: true, run: shared(session) },
+  { name: "session with HGETALL, shared connection", isHeadline: false, run: shared(sessionWith(readProfile)) },
+  { name: "session with ZRANGE, shared connection", isHeadline: false, run: shared(sessionWith(readRanking)) },
+  { name: "session with PUBLISH, shared connection", isHeadline: false, run: shared(sessionWith(publish)) },
+  { name: "session with PING, shared connection", isHeadline: false, run: shared(sessionWith(ping)) },
   { name: "rate limiter, shared connection", isHeadline: false, run: shared(limit) },
   { name: "rate limiter, pool", isHeadline: false, run: pooled(limit) },
   { name: "sliding window, pool", isHeadline: false, run: pooled(slideWindow) },
