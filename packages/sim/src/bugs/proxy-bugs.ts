@@ -1,6 +1,7 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
 import type { ConnectionHandler } from "sherd/core/env";
-import { Output, PendingWrites, Upstream } from "sherd/core/proxy/client";
+import { Input, Output, PendingWrites, Upstream } from "sherd/core/proxy/client";
+import { Doubts } from "sherd/core/proxy/order";
 import { Cancellations } from "sherd/core/proxy/sites";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { WorkloadNames } from "../workload/index.ts";
@@ -190,6 +191,20 @@ const withImpatientClients = withProfile("proxy", [
     name: "proxy-overtakes-overdue-write",
     what: "later writes wait for an overdue one only once the proxy has seen its client's close",
     make: () => patched(PendingWrites, () => ({ claimAsOverdue() {} })),
+    ...proxied("impatient-clients"),
+    breaks: "an abandoned write never takes effect after a later one",
+  },
+  {
+    name: "proxy-ends-short-claim",
+    what: "the claim of a short pipeline ends with its overdue job, although its client's close may still be on the way",
+    make: () => patched(Input, () => ({ hasBacklogBeyond: () => true })),
+    ...proxied("impatient-clients"),
+    breaks: "an abandoned write never takes effect after a later one",
+  },
+  {
+    name: "proxy-trusts-declared-keys",
+    what: "a script in doubt holds up only its declared keys, and a later script waits only for those",
+    make: () => patched(Doubts, () => ({ conflictOf: () => undefined })),
     ...proxied("impatient-clients"),
     breaks: "an abandoned write never takes effect after a later one",
   },

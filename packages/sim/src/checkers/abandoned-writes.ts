@@ -10,18 +10,23 @@ export interface KeyWrite {
   readonly name: string;
   readonly isPop: boolean;
   /**
-   * The write blocks, or does not declare its key. A proxy cannot order such a write with those of a client that still
-   * seems to be connected, so the rule applies from the moment at which the close reaches the proxy.
+   * The write blocks. A proxy cannot order such a write with those of a client that still seems to be connected, so the
+   * rule applies from the moment at which the close reaches the proxy.
    */
   readonly needsNotice: boolean;
+  /**
+   * The write is a script that declares only another key of the slot. The rule then covers only a write in doubt, which
+   * an abandoned one is once the proxy has closed its own side, unless it has run or was never sent.
+   */
+  readonly isUndeclared?: boolean;
   readonly sent: number;
   isAcknowledged: boolean;
   /** When the write was acknowledged. */
   answered?: number;
   /** The element that an acknowledged pop has returned. */
   popped?: string;
-  /** When the client closed its connection without a reply, and when the proxy was told. */
-  abandoned?: { readonly closed: number; readonly noticed: number };
+  /** When the client closed its connection without a reply, when the proxy was told, and when that closed its side. */
+  abandoned?: { readonly closed: number; readonly noticed: number; readonly finished?: number };
 }
 
 export interface KeyHistory {
@@ -33,8 +38,10 @@ export interface KeyHistory {
   readonly judge: (anomaly: "lost write" | "lost order", since: number, until: number) => Verdict;
 }
 
-function mustPrecede({ abandoned, needsNotice }: KeyWrite, later: KeyWrite): boolean {
+function mustPrecede({ abandoned, needsNotice, isUndeclared }: KeyWrite, later: KeyWrite): boolean {
   if (abandoned === undefined) return false;
+  if (isUndeclared === true || later.isUndeclared === true)
+    return later.sent > Math.max(abandoned.noticed, abandoned.finished ?? Number.POSITIVE_INFINITY);
   return later.sent > (needsNotice || later.needsNotice ? abandoned.noticed : abandoned.closed);
 }
 

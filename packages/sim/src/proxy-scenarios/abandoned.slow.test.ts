@@ -17,8 +17,8 @@ test.each<[string, Line[], Line[]]>([
   ["a round on several shards", ["SET a old", "SET b old", "SET k old"], ["SET k new"]],
   ["a transaction", ["MULTI", "SET k old", "EXEC"], ["MULTI", "SET k new", "EXEC"]],
   ["a watched transaction", ["WATCH w", "MULTI", "SET k old", "EXEC"], ["SET k new"]],
-  ["a script with an undeclared key", [script("old", "other")], ["SET k new"]],
-  ["a write before such a script", ["SET k old"], [script("new", "other")]],
+  ["a script", [script("old", "k")], ["SET k new"]],
+  ["a write before a script", ["SET k old"], [script("new", "k")]],
   ["a transaction that cannot be repeated", ["MULTI", "SET k old", "SLOWLOG RESET", "EXEC"], ["SET k new"]],
   ["FLUSHDB", ["ECHO old", "FLUSHDB"], ["SET k new"]],
 ])("%s that is abandoned does not undo a later write", (_name, abandoned, later) => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
+import { type Line, ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 
 function start(shards = 1) {
   const run = new ProxyScenario(new ProxiedSite(shards));
@@ -111,6 +111,52 @@ test("a blocked client that disconnects takes nothing, and its later commands do
   producer.ask("RPUSH jobs a");
   run.runFor(500);
   expect([worker.replies, worker.isClosed, producer.ask("LLEN jobs", "GET guarded")]).toEqual([[], true, ["1", "nil"]]);
+});
+
+test.each<[Line[], string[]]>([
+  [
+    ["RPUSH q a", "BLPOP q 1"],
+    ["1", "[q a]"],
+  ],
+  [
+    ["BRPOP jobs 0", "BLMOVE jobs taken LEFT LEFT 0"],
+    ["[jobs b]", "a"],
+  ],
+  [["BZPOPMIN ranks 0"], ["[ranks a 1]"]],
+  [["XREAD BLOCK 0 STREAMS s 0"], ["[[s [[1-1 [f v]]]]]"]],
+  [["XREADGROUP GROUP g c BLOCK 0 STREAMS s >"], ["[[s [[1-1 [f v]]]]]"]],
+])("a client that closes its side behind %j gets what is there, and its pipeline goes on", (lines, replies) => {
+  const { run, site, producer } = start(3);
+  // The close arrives during the handshake, the wait and the attempt.
+  for (const closeMs of [undefined, 0, 0.5, 1, 2, 4]) {
+    producer.ask("FLUSHALL", "RPUSH jobs a b", "ZADD ranks 1 a", "XADD s 1-1 f v", "XGROUP CREATE s g 0");
+    const client = closeMs === undefined ? site.direct() : run.connect();
+    client.send(...lines, "INCR after");
+    run.runFor(closeMs ?? 0);
+    client.events!.onEnd();
+    site.waitUntil("the close", () => client.isClosed);
+    expect([closeMs, ...client.replies]).toEqual([closeMs, ...replies, "1"]);
+  }
+});
+
+test("a client that closes its side behind a pop that would block gets no more, as in Redis", () => {
+  const { run, worker, producer } = start();
+  worker.send("SET before 1", "BLPOP jobs 0", "SET after 1");
+  worker.events!.onEnd();
+  run.runFor(200);
+  expect([worker.replies, worker.isClosed]).toEqual([["OK"], true]);
+  expect(producer.ask("RPUSH jobs a", "LLEN jobs", "GET after")).toEqual(["1", "1", "nil"]);
+});
+
+test("a pop behind a write that has timed out takes nothing", () => {
+  const { run, site, worker, producer } = start();
+  producer.ask("RPUSH jobs a");
+  const wire = site.delayRequest("slow", () => worker.send("SET k slow", "BLPOP jobs 0"));
+  run.runFor(240);
+  worker.events!.onEnd();
+  wire.deliver();
+  run.runFor(500);
+  expect(producer.ask("LLEN jobs")).toEqual(["1"]);
 });
 
 test("a client that disconnects during WAIT is freed", () => {

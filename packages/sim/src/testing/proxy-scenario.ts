@@ -194,7 +194,7 @@ export class TestClient implements ClientSocket {
   }
 }
 
-/** A cluster of three nodes with the preset's settings, and the connections that a proxy has opened to them. */
+/** A cluster with the preset's settings, and the connections that a proxy has opened to them. */
 export class ProxiedSite implements ProxySite {
   readonly scenario: Scenario;
   readonly world: Scenario["world"];
@@ -221,7 +221,11 @@ export class ProxiedSite implements ProxySite {
     setup: Setup = {},
   ) {
     const id = clusterId((beside === undefined ? "a" : "b").repeat(40));
-    const plan = { ...makePlan(3, shards), clusterId: id, settings: { ...PRESET_SETTINGS.redis, ...settings } };
+    const plan = {
+      ...makePlan(setup.nodes ?? 3, shards, 3),
+      clusterId: id,
+      settings: { ...PRESET_SETTINGS.redis, ...settings },
+    };
     let draws = 0;
     const serverInfoOf = () => ({
       respPortMode: "single" as const,

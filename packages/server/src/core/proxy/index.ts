@@ -17,7 +17,7 @@
  * - A client's commands take effect in order. A job starts only when the previous one has its final replies.
  * - A write that may have taken effect is repeated only under the same sequence number. If that is impossible, its
  *   reply is INDETERMINATE. Any other error of the proxy means that the command had no effect.
- * - A write of a client that has disconnected never runs after a write on its keys that has arrived since.
+ * - A write of a client that has disconnected never runs after a write on its declared keys that has arrived since.
  * - An element is popped only by a numbered command, and never for a client that is known to have gone.
  * - A client that may have missed a message or an invalidation is told so, or is disconnected.
  * - The memory of all clients' buffers is bounded, and so is the time for which a command waits for a node.

@@ -43,6 +43,7 @@ export class Client implements ProxyClient, Caller {
   readonly costs: RoundCosts = new RoundCosts();
   readonly address: string;
   ending: Caller["ending"];
+  halfClosedMs: number = Number.POSITIVE_INFINITY;
   mustFinish = false;
   isBlocked = false;
   isBusyWorker = false;
@@ -101,9 +102,9 @@ export class Client implements ProxyClient, Caller {
     return !this.#isIdle && !this.isBlocked && !this.output.isBackedUp;
   }
 
-  /** The client may be gone without the proxy's knowledge. A paused socket does not report that it was closed. */
+  /** The client may be gone without the proxy's knowledge. */
   get #isOverdue(): boolean {
-    return this.#isSocketPaused || this.waitedMs >= this.shared.order.overdueMs;
+    return this.waitedMs >= this.shared.order.overdueMs;
   }
 
   tick(elapsedMs: number): void {
@@ -158,8 +159,9 @@ export class Client implements ProxyClient, Caller {
     this.mustFinish = false;
     this.#waitedMs = undefined;
     this.#readsAfterEnd = this.ending === "ended";
+    const { hasTakenAllKeys } = this.input;
     this.input.forgetTaken();
-    this.writes.onJobEnd();
+    this.writes.onJobEnd(hasTakenAllKeys);
     this.lanes.onJobEnd();
   }
 
@@ -240,14 +242,17 @@ export class Client implements ProxyClient, Caller {
   #onLeft(): void {
     const { counts, log, env } = this.shared;
     const waitedMs = Math.round(this.waitedMs);
-    this.#hasTimedOut = waitedMs >= TIMEOUT_MS_MIN || this.input.taken[0]?.kind === "blocking";
+    const isTimeout = waitedMs >= TIMEOUT_MS_MIN;
+    this.#hasTimedOut = isTimeout || this.input.taken[0]?.kind === "blocking";
+    if (!isTimeout) this.halfClosedMs = env.monotonicMs();
+    else if (this.mustFinish) this.writes.claimAsInDoubt();
     // Its handshake or search would only delay those of the clients that are still there, until they time out too.
     const delaysOthers = this.upstream.state === undefined || this.input.taken.some(isSearch);
-    this.#isAbandoned = this.#hasTimedOut && delaysOthers && this.input.footprint() === undefined;
+    this.#isAbandoned = isTimeout && delaysOthers && this.input.footprint() === undefined;
     const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
     // A write that has only waited for its turn counts too, because it may now be dropped.
-    if (command === undefined || !(this.mustFinish || waitedMs >= TIMEOUT_MS_MIN)) return;
-    if (waitedMs >= TIMEOUT_MS_MIN) this.shared.order.lastTimeoutMs = env.monotonicMs();
+    if (command === undefined || !(this.mustFinish || isTimeout)) return;
+    if (isTimeout) this.shared.order.lastTimeoutMs = env.monotonicMs();
     counts.abandoned += 1;
     counts.abandonedWaitMs += waitedMs;
     const message =

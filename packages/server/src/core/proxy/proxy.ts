@@ -1,4 +1,4 @@
-import { RateLimitedLog } from "../base/index.ts";
+import { assert, RateLimitedLog } from "../base/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
 import { ScriptRoutes } from "../service/dispatch/scripts/index.ts";
 import { Handshakes, HEDGE_AFTER_MS, HedgeBudget, type Shared } from "./client/index.ts";
@@ -67,7 +67,7 @@ export class RedisProxy {
       log,
       limits: { clientsMax, bufferBytesMax, pauseMsMax },
       sites,
-      order: new WriteOrder(),
+      order: new WriteOrder(() => sites.active?.sessions.slots),
       cancellations: new Cancellations(env, log, sites),
       hedges: new HedgeBudget(),
       lanes: new Lanes(env, log, requiresPassword),
@@ -100,6 +100,7 @@ export class RedisProxy {
     if (nowMs >= this.#graceEndsMs) this.#onChange("abrupt");
     if (nowMs >= this.#inputEndsMs) for (const client of this.#clients) client.end("draining");
     this.#noticeSilence();
+    assert(order.size === 0 || this.#clients.size + cancellations.size > 0, "no claim outlives its owner");
     order.tick();
     hedges.tick(elapsedMs);
     lanes.tick(elapsedMs, Math.min(LANES_MAX, this.#socketsMax - this.#clients.size));

@@ -20,17 +20,20 @@ export class LocalConnection {
   #activeMs = 0;
   #isClosed = false;
   #hasCloseArrived = false;
+  readonly #moments = { closed: 0, noticed: Number.POSITIVE_INFINITY, finished: Number.POSITIVE_INFINITY };
 
   /** `onBroken` is called if the proxy closes the connection first. */
   constructor(proxy: SimProxy, onReply: (reply: RespValue) => void, onBroken: () => void) {
     const { world, process } = proxy;
     const replies = new RespReplyParser();
     this.#proxy = proxy;
-    const close = (): void =>
+    const close = (): void => {
+      this.#moments.finished = world.moment();
       world.after(REPLY_MS, () => {
         process.run(() => this.#reset());
         if (!this.#isClosed) onBroken();
       });
+    };
     const write = (bytes: Uint8Array): boolean => {
       this.#activeMs = world.nowMs;
       const values = replies.push(bytes.slice());
@@ -60,7 +63,8 @@ export class LocalConnection {
    */
   close(delayMs: number, isReset: boolean): NonNullable<KeyWrite["abandoned"]> {
     const { world, process } = this.#proxy;
-    const moments = { closed: world.moment(), noticed: Number.POSITIVE_INFINITY };
+    const moments = this.#moments;
+    moments.closed = world.moment();
     const isOverdue = world.nowMs - this.#activeMs >= OVERDUE_MS;
     const arrive = (): void => {
       this.#hasCloseArrived = true;

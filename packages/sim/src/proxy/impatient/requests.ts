@@ -14,6 +14,7 @@ export interface Request {
   readonly keys: readonly string[];
   readonly isPop?: true;
   readonly needsNotice?: true;
+  readonly isUndeclared?: true;
   commands(name: string): readonly Argv[];
 }
 
@@ -50,7 +51,7 @@ function drawRequest(random: Random, { logs, stack }: Keys): Request {
     {
       kind: "script with an undeclared key",
       keys: [first],
-      needsNotice: true,
+      isUndeclared: true,
       commands: (name) => [["eval", UNDECLARED_SCRIPT, "1", second, name + SEPARATOR, first]],
     },
   ]);

@@ -51,12 +51,13 @@ export class Team implements Peers {
     if (idle.length > 0 && !this.#isStopped) this.#random.pick(idle).send(requests, resends);
   }
 
-  record({ keys, isPop, needsNotice }: Request): KeyWrite {
+  record({ keys, isPop, needsNotice, isUndeclared }: Request): KeyWrite {
     this.#writes += 1;
     const write = {
       name: `${this.#name}w${this.#writes}`,
       isPop: isPop === true,
       needsNotice: needsNotice === true,
+      isUndeclared: isUndeclared === true,
       sent: this.proxy.world.moment(),
       isAcknowledged: false,
     };

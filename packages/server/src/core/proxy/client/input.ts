@@ -1,7 +1,7 @@
 import { concatBytes } from "../../base/index.ts";
 import { err } from "../../execution/commands/index.ts";
 import { type InputBudget, Parsed, RequestParser } from "../../execution/resp/index.ts";
-import { type Footprint, footprintOf } from "../order/index.ts";
+import { changesDatabases, type Footprint, footprintOf } from "../order/index.ts";
 import { type Command, commandOf, refusedCommand } from "../wire/index.ts";
 
 /** The parser needs no budget of its own, because the proxy limits all buffers together. */
@@ -19,6 +19,8 @@ export class Input {
   taken: Command[] = [];
   /** One of those must be sent to the proxy's node. */
   isPinned = false;
+  /** One of those changes whole databases. */
+  hasTakenAllKeys = false;
   takenBytes = 0;
   #parsedBytes = 0;
   /** The size of the input that the parser has not got yet. */
@@ -45,8 +47,13 @@ export class Input {
     return this.#unparsedBytes + this.#parsedBytes;
   }
 
+  /** Unlike `backlogBytes`, this includes the chunk that the parser is in. */
+  get untakenBytes(): number {
+    return this.backlogBytes + this.parser.bufferedBytes;
+  }
+
   get bufferedBytes(): number {
-    return this.backlogBytes + this.takenBytes + this.parser.bufferedBytes + this.parser.spareBytes;
+    return this.untakenBytes + this.takenBytes + this.parser.spareBytes;
   }
 
   setAuthenticated(isAuthenticated: boolean): void {
@@ -81,6 +88,7 @@ export class Input {
     this.takenBytes += command.bytes.length;
     this.taken.push(command);
     this.isPinned ||= command.isPinned;
+    this.hasTakenAllKeys ||= changesDatabases(command);
     return command;
   }
 
@@ -101,10 +109,18 @@ export class Input {
     this.#added = undefined;
     this.takenBytes = 0;
     this.isPinned = false;
+    this.hasTakenAllKeys = false;
     const kept = this.#beforeLogin;
     if (kept === undefined) return;
     kept.jobs += 1;
     if (kept.jobs >= JOBS_BEFORE_LOGIN_MAX && this.parser.unauthenticated) this.#beforeLogin = undefined;
+  }
+
+  /** Whether more commands than this wait for a job. Those of a client that has not logged in cannot be counted. */
+  hasBacklogBeyond(count: number): boolean {
+    if (this.parser.unauthenticated) return false;
+    this.#parseAhead(count + 1);
+    return this.#parsed.length - this.#firstParsed > count || this.isTooLongToScan;
   }
 
   /** Whether `footprint` leaves out some input because of its size. */
@@ -133,8 +149,9 @@ export class Input {
     return footprintOf(this.#added.splice(0));
   }
 
-  #parseAhead(): void {
-    while (!this.#hasEnded && this.#parsedBytes <= LOOK_AHEAD_BYTES_MAX) if (this.#parse() === undefined) return;
+  #parseAhead(commandsMax: number = Number.POSITIVE_INFINITY): void {
+    while (!this.#hasEnded && this.#parsedBytes <= LOOK_AHEAD_BYTES_MAX)
+      if (this.#parsed.length - this.#firstParsed >= commandsMax || this.#parse() === undefined) return;
   }
 
   clear(): void {

@@ -1,6 +1,6 @@
-import { coverageProbe } from "../../base/index.ts";
+import { assert, coverageProbe } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
-import { type Claim, footprintOf, UNKNOWN_FOOTPRINT } from "../order/index.ts";
+import { ALL_KEYS, type Claim, type Footprint, footprintOf } from "../order/index.ts";
 import { errorFrame } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
 import type { Input } from "./input.ts";
@@ -8,7 +8,8 @@ import type { Upstream } from "./upstream.ts";
 
 /** A close that was sent before a write has arrived this long after it, even if TCP had to send it three times. */
 const LATE_CLOSE_MS = 1_000;
-const CONGESTED_MS = 1_000;
+/** A pipeline with more commands left than this would hold up others for too long if its claim outlasted a job. */
+const SHORT_PIPELINE_COMMANDS_MAX = 32;
 
 const WAITED_TOO_LONG = errorFrame(
   noEffectError(
@@ -16,6 +17,10 @@ const WAITED_TOO_LONG = errorFrame(
     "The command had no effect: it has waited too long for an earlier write that may use its keys, and whose shard does not answer",
   ),
 );
+
+/** A connected client claims all keys only for its current job, and not for a FLUSHDB further on in its input. */
+const declaredOnly = (footprint: Footprint | undefined): Footprint | undefined =>
+  footprint && { hashes: footprint.hashes, hasAllKeys: false };
 
 /** Orders one client's unfinished writes with those of other clients. */
 export class PendingWrites {
@@ -26,6 +31,10 @@ export class PendingWrites {
   #inputStamp = 0;
   /** Oldest first. Each further one covers the input that has arrived since the one before, so none is scanned twice. */
   #claims: Claim[] = [];
+  /** It covers more than the declared keys, and ends with the current job. */
+  #jobClaim: Claim | undefined;
+  /** If the claims are those of a client that has left, the size of the input that they cover. */
+  #abandonedBytes: number | undefined;
   /** A failed wait does not reset this, so that a pipeline does not wait the longest time again for each round. */
   #heldSinceMs: number | undefined;
 
@@ -49,7 +58,7 @@ export class PendingWrites {
    */
   get isCongested(): boolean {
     if (this.#heldSinceMs === undefined) return false;
-    const sinceMs = this.#shared.env.monotonicMs() - CONGESTED_MS;
+    const sinceMs = this.#shared.env.monotonicMs() - LATE_CLOSE_MS;
     return this.#heldSinceMs <= sinceMs && this.#shared.order.lastTimeoutMs > sinceMs;
   }
 
@@ -57,11 +66,13 @@ export class PendingWrites {
   *awaitTurn({ pause, login }: Upstream): Task<boolean> {
     const { order, cancellations, env, limits } = this.#shared;
     const stamp = this.#inputStamp;
-    const footprint = footprintOf(this.#input.taken);
+    const { taken } = this.#input;
+    const footprint = footprintOf(taken);
     if (footprint === undefined) return true;
     this.#renewIfOutdated();
     const weakUntilMs = env.monotonicMs() + LATE_CLOSE_MS;
-    for (let claim = order.conflictOf(footprint, stamp, false); claim !== undefined || cancellations.isFull; ) {
+    for (let claim = order.conflictOf(taken, footprint, stamp, false); claim !== undefined || cancellations.isFull; ) {
+      assert(claim?.owner !== this, "a client never waits for its own claim");
       coverageProbe("proxy: write waits for an earlier one");
       this.#wasHeld = true;
       this.#heldSinceMs ??= env.monotonicMs();
@@ -78,8 +89,8 @@ export class PendingWrites {
         claim?.waiters.delete(this.#client);
       }
       const skipsWeak = env.monotonicMs() >= weakUntilMs;
-      if (claim?.isReleased !== false || (skipsWeak && claim.isWeak))
-        claim = order.conflictOf(footprint, stamp, skipsWeak);
+      if (claim?.owner === undefined || (skipsWeak && claim.isWeak))
+        claim = order.conflictOf(taken, footprint, stamp, skipsWeak);
     }
     this.#heldSinceMs = undefined;
     return true;
@@ -90,11 +101,18 @@ export class PendingWrites {
     if (!isOverdue) this.release();
   }
 
-  onJobEnd(): void {
-    const [claim] = this.#claims;
+  /** Call this after the input has forgotten the job's commands. */
+  onJobEnd(hasTakenAllKeys: boolean): void {
+    const input = this.#input;
     this.#wasHeld = false;
+    this.#setJobClaim(undefined);
+    if (this.#claims.length === 0) return;
     // The claim of a client that has failed to log in must end.
-    if (claim !== undefined && this.#input.parser.unauthenticated) this.#replaceClaims(claim.isAbandoned);
+    if (input.parser.unauthenticated) this.#replaceClaims();
+    else if (this.#abandonedBytes !== undefined) {
+      // The keys of the commands that have run are freed each time that half of the input is done, which takes linear time.
+      if (hasTakenAllKeys || 2 * input.untakenBytes <= this.#abandonedBytes) this.#abandon();
+    } else if (input.hasBacklogBeyond(SHORT_PIPELINE_COMMANDS_MAX)) this.release();
     else this.#renewIfOutdated();
   }
 
@@ -106,36 +124,66 @@ export class PendingWrites {
   /** The client may close its connection before the proxy can know. Writes that arrive from now on wait. */
   claimAsOverdue(isSocketPaused: boolean): void {
     const { order } = this.#shared;
+    const input = this.#input;
     const last = this.#claims.at(-1);
     const isWeak = this.#wasHeld && !isSocketPaused;
+    if (input.hasTakenAllKeys) {
+      this.#jobClaim ??= order.claim(this, order.nextStamp(), () => ALL_KEYS);
+      this.#jobClaim.isWeak = isWeak;
+    }
     if (last?.isWeak !== isWeak) for (const claim of this.#claims) claim.isWeak = isWeak;
     if (last !== undefined && (last.stamp >= this.#inputStamp || !order.isIndexed(last))) return;
-    const footprint = () => (last === undefined ? this.#input.footprint() : this.#input.addedFootprint());
-    const claim = order.claim(order.nextStamp(), false, footprint);
+    const footprint = () => declaredOnly(last === undefined ? input.footprint() : input.addedFootprint());
+    const claim = order.claim(this, order.nextStamp(), footprint);
     claim.isWeak = isWeak;
     this.#claims.push(claim);
   }
 
   /** The client has closed its connection, at some time since its last input. */
   claimAsAbandoned(): void {
-    if (this.#claims[0]?.isAbandoned !== true) this.#replaceClaims(true);
+    if (this.#abandonedBytes === undefined) this.#abandon();
+  }
+
+  /** The client has timed out with a write in flight. That is in doubt from now on, and not only once it is dropped. */
+  claimAsInDoubt(): void {
+    this.#setJobClaim(this.#shared.order.claimInDoubt(this, this.#inputStamp, this.#input.taken));
   }
 
   release(): void {
-    if (this.#claims.length > 0) for (const claim of this.#claims.splice(0)) this.#shared.order.release(claim);
+    this.#abandonedBytes = undefined;
+    this.#setJobClaim(undefined);
+    if (this.#claims.length > 0) for (const claim of this.#claims.splice(0)) this.#shared.order.release(this, claim);
+  }
+
+  #abandon(): void {
+    this.#abandonedBytes = this.#input.untakenBytes;
+    this.#replaceClaims();
   }
 
   /** The writes that arrived before the client's last input need not wait for it, and it may have to wait for them. */
   #renewIfOutdated(): void {
-    if (this.#claims.length > 0 && (this.#claims[0] as Claim).stamp < this.#inputStamp) this.#replaceClaims(false);
+    const stamp = this.#inputStamp;
+    if (this.#claims.length > 0 && (this.#claims[0] as Claim).stamp < stamp) this.#replaceClaims();
+    // A claim for a write in doubt is never outdated, because no input follows it.
+    if (this.#jobClaim !== undefined && this.#jobClaim.stamp < stamp)
+      this.#setJobClaim(this.#shared.order.claim(this, stamp, () => ALL_KEYS));
   }
 
-  #replaceClaims(isAbandoned: boolean): void {
+  #replaceClaims(): void {
     const { order } = this.#shared;
     const input = this.#input;
     const previous = this.#claims;
-    const footprint = () => (isAbandoned && input.isTooLongToScan ? UNKNOWN_FOOTPRINT : input.footprint());
-    this.#claims = [order.claim(this.#inputStamp, isAbandoned, footprint)];
-    for (const claim of previous) order.release(claim);
+    const footprint =
+      this.#abandonedBytes === undefined
+        ? () => declaredOnly(input.footprint())
+        : () => (input.isTooLongToScan ? ALL_KEYS : input.footprint());
+    this.#claims = [order.claim(this, this.#inputStamp, footprint)];
+    for (const claim of previous) order.release(this, claim);
+  }
+
+  #setJobClaim(claim: Claim | undefined): void {
+    const previous = this.#jobClaim;
+    this.#jobClaim = claim;
+    if (previous !== undefined) this.#shared.order.release(this, previous);
   }
 }

@@ -2,7 +2,6 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { assert, coverageProbe, REQUEST_MS_MAX, type Slot, smallBytes, slot as toSlot } from "../../base/index.ts";
 import { errorReply, slotOfKey } from "../../execution/commands/index.ts";
 import type { Exchange, ExchangeOptions, Task } from "../client/index.ts";
-import { footprintOf } from "../order/index.ts";
 import type { Session, Target } from "../sites/index.ts";
 import {
   type Command,
@@ -276,8 +275,7 @@ export class Attempts {
   #cancel(session: Session): void {
     const { order, cancellations } = this.#caller.shared;
     session.hasStrayAttempt = true;
-    const footprint = footprintOf(this.#commands);
-    const onDone = order.claimForAll(footprint);
+    const onDone = order.claimForAll(this.#commands, this.#slot);
     const cancellation = { session, slot: this.#slot, onDone };
     session.pool.handOver(session, this, cancellation);
     cancellations.add(cancellation, this.#caller.upstream.login);

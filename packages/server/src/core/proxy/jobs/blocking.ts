@@ -19,6 +19,7 @@ const HEALTHY_WAIT_MS = 1_000;
  */
 class BlockingJob {
   readonly #caller: Caller;
+  readonly #command: Command;
   readonly #spec: CommandSpec;
   readonly #sinceMs: number;
   readonly #untilMs: number;
@@ -33,6 +34,7 @@ class BlockingJob {
 
   constructor(caller: Caller, command: Command) {
     this.#caller = caller;
+    this.#command = command;
     this.#spec = command.spec as CommandSpec;
     this.#args = command.args;
     const blocking = this.#spec.blocks?.(command.args);
@@ -44,14 +46,23 @@ class BlockingJob {
     if (before === undefined && (caller.isBusyWorker || keyConditions !== undefined)) this.#attempt = command;
   }
 
-  /** Returns undefined if the input has ended first. As in Redis, the commands behind this one then never run. */
+  /** Returns undefined if the command would block after the input has ended. As in Redis, those behind it then never run. */
   *run(): Task<Frame | undefined> {
     const caller = this.#caller;
     while (caller.ending === undefined) {
       const reply = yield* this.#attempt === undefined ? this.#wait() : this.#take(this.#attempt);
       if (reply !== undefined) return reply;
     }
-    return undefined;
+    return this.#isOwedAttempt ? yield* this.#take(this.#attempt ?? this.#command) : undefined;
+  }
+
+  /**
+   * The client has closed its side right behind the command, as `nc -N` does, and may still read. It gets an element that
+   * is already there. A client that closes later has given up waiting.
+   */
+  get #isOwedAttempt(): boolean {
+    const { halfClosedMs, output, shared } = this.#caller;
+    return halfClosedMs - this.#sinceMs < shared.order.overdueMs && !output.isClosed && !this.#hasFoundNothing;
   }
 
   get #nil(): Frame {
@@ -63,11 +74,9 @@ class BlockingJob {
     const staysHome = this.#hasWaited || !attempt.mayWrite || mayBeLong(this.#spec, attempt.args);
     const part = new Part(caller, staysHome ? NO_SHARD : shardOf(caller, attempt)).add(attempt);
     // A repetition may be the attempt that pops. That is right while the client is there to get the element.
-    yield* runParts(
-      caller,
-      [part],
-      () => caller.ending === undefined || (caller.ending === "draining" && part.attempts.isInDoubt),
-    );
+    const mayAttempt = (): boolean =>
+      caller.ending === undefined || (caller.ending === "draining" ? part.attempts.isInDoubt : this.#isOwedAttempt);
+    yield* runParts(caller, [part], mayAttempt);
     const [reply] = part.replies;
     if (reply !== undefined && !isNil(reply)) return reply;
     caller.mustFinish = false;

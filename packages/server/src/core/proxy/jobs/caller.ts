@@ -11,6 +11,8 @@ export interface Caller {
   readonly costs: RoundCosts;
   /** No more input will come: the client has closed its side (`ended`), or the proxy is stopping (`draining`). */
   readonly ending: "ended" | "draining" | undefined;
+  /** When the client closed its side. It is infinite while it has not, or if the client has probably timed out. */
+  readonly halfClosedMs: number;
   /** The job has sent a write whose reply the client lacks. Closing the client now could make it send the write again. */
   mustFinish: boolean;
   /** The job waits in SHERD.AWAIT or WAIT, which may be interrupted at any time by dropping the connection. */

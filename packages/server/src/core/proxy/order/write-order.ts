@@ -1,5 +1,8 @@
 import { assert } from "../../base/index.ts";
-import type { Footprint } from "./footprint.ts";
+import type { Command } from "../wire/index.ts";
+import { type Claim, ClaimIndex, type Resumable } from "./claims.ts";
+import { Doubts, type SlotMap } from "./doubts.ts";
+import { type Footprint, footprintOf } from "./footprint.ts";
 
 /** A client that has waited this long may time out. The shortest default timeout of a common library is 250 ms. */
 const OVERDUE_MS_MIN = 100;
@@ -8,54 +11,24 @@ const OVERDUE_PER_FASTEST_WRITE = 1.5;
 /** The estimate of the fastest write rises by this much in a tick, so that one hang hardly changes it. */
 const FASTEST_RISE_MS = 5;
 
-interface Resumable {
-  resume(): void;
-}
+/** A key's hash, or the list of all claims, or of those on all keys. */
+type List = number | "any" | "allKeys";
 
-export interface Claim {
-  /** Writes that have arrived after this stamp wait. */
-  readonly stamp: number;
-  /** The client is known to have gone. Only then does a script conflict with keys that it has not declared. */
-  readonly isAbandoned: boolean;
-  /** Its client has had to wait itself, and may still be there. Such claims form convoys, so they count only briefly. */
-  isWeak: boolean;
-  /** These are resumed when the claim is released. */
-  readonly waiters: Set<Resumable>;
-  isReleased: boolean;
-  footprint: Footprint | undefined;
-}
-
-/** Claims, sorted by their stamps. */
-type Claims = Claim[];
-
-/** Returns the number of claims that are older than the stamp. */
-function countBefore(claims: Claims, stamp: number): number {
-  let low = 0;
-  for (let high = claims.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((claims[middle] as Claim).stamp < stamp) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
-
-function lastBefore(claims: Claims | undefined, stamp: number, skipsWeak: boolean): Claim | undefined {
-  if (claims === undefined) return undefined;
-  let at = countBefore(claims, stamp) - 1;
-  while (skipsWeak && claims[at]?.isWeak === true) at -= 1;
-  return claims[at];
+function listsOf({ footprint }: Claim): List[] {
+  if (footprint === undefined) return [];
+  return footprint.hasAllKeys ? ["any", "allKeys"] : ["any", ...footprint.hashes];
 }
 
 /** The claims of one proxy, indexed by key. */
 export class WriteOrder {
+  /** The number of claims that have not been released. */
+  size = 0;
   /** When a client has last timed out with a write. */
   lastTimeoutMs: number = Number.NEGATIVE_INFINITY;
   /** Most claims end before another client writes, so their keys are computed only then. */
   readonly #unindexed: Map<Claim, () => Footprint | undefined> = new Map();
-  readonly #byHash: Map<number, Claims> = new Map();
-  readonly #all: Claims = [];
-  readonly #abandoned: Claims = [];
-  readonly #onAllKeys: Claims = [];
+  readonly #indexed: ClaimIndex<List> = new ClaimIndex();
+  readonly #doubts: Doubts;
   readonly #toResume: Set<Resumable> = new Set();
   #isResuming = false;
   #stamp = 0;
@@ -63,6 +36,10 @@ export class WriteOrder {
   #unindexedStampMin: number = Number.POSITIVE_INFINITY;
   #fastestWriteMs = 0;
   #fastestInTickMs: number = Number.POSITIVE_INFINITY;
+
+  constructor(currentMap: () => SlotMap | undefined) {
+    this.#doubts = new Doubts(currentMap);
+  }
 
   get fastestWriteMs(): number {
     return this.#fastestWriteMs;
@@ -79,16 +56,10 @@ export class WriteOrder {
     return this.#stamp;
   }
 
-  /** The caller must release the claim. `footprint` is called at most once, and only before that. */
-  claim(stamp: number, isAbandoned: boolean, footprint: () => Footprint | undefined): Claim {
-    const claim: Claim = {
-      stamp,
-      isAbandoned,
-      isWeak: false,
-      waiters: new Set(),
-      isReleased: false,
-      footprint: undefined,
-    };
+  /** The owner must release the claim. `footprint` is called at most once, and only before that. */
+  claim(owner: object, stamp: number, footprint: () => Footprint | undefined): Claim {
+    const claim: Claim = { stamp, owner, isWeak: false, waiters: new Set(), footprint: undefined };
+    this.size += 1;
     this.#unindexed.set(claim, footprint);
     this.#unindexedStampMin = Math.min(this.#unindexedStampMin, stamp);
     return claim;
@@ -99,20 +70,27 @@ export class WriteOrder {
     return !this.#unindexed.has(claim);
   }
 
-  /** Makes all writes on these keys wait, whenever they have arrived. Returns the function that ends this. */
-  claimForAll(footprint: Footprint | undefined): () => void {
-    const claim = this.claim(-this.nextStamp(), true, () => footprint);
-    return () => this.release(claim);
+  /** Claims what a late attempt of these commands may change. The default slot is that of their first key. */
+  claimInDoubt(owner: object, stamp: number, commands: readonly Command[], sessionSlot?: number): Claim {
+    const footprint = footprintOf(commands);
+    const claim = this.claim(owner, stamp, () => footprint);
+    this.#doubts.add(claim, commands, sessionSlot);
+    return claim;
   }
 
-  release(claim: Claim): void {
-    assert(!claim.isReleased, "a claim is released once");
-    claim.isReleased = true;
-    if (this.#unindexed.delete(claim)) return;
-    for (const claims of this.#listsOf(claim))
-      claims.splice(claims.indexOf(claim, countBefore(claims, claim.stamp)), 1);
-    for (const hash of claim.footprint?.hashes ?? [])
-      if (this.#byHash.get(hash)?.length === 0) this.#byHash.delete(hash);
+  /** Makes writes wait for a cancellation, whenever they have arrived. Returns the function that ends this. */
+  claimForAll(commands: readonly Command[], sessionSlot: number): () => void {
+    const release = (): void => this.release(release, claim);
+    const claim = this.claimInDoubt(release, -this.nextStamp(), commands, sessionSlot);
+    return release;
+  }
+
+  release(owner: object, claim: Claim): void {
+    assert(claim.owner === owner, "only its owner releases a claim, and only once");
+    claim.owner = undefined;
+    this.size -= 1;
+    this.#doubts.delete(claim);
+    if (!this.#unindexed.delete(claim)) for (const list of listsOf(claim)) this.#indexed.delete(list, claim);
     for (const waiter of claim.waiters) this.#toResume.add(waiter);
     // A waiter may release a claim in turn. The outer call then continues, so the stack stays flat.
     if (this.#isResuming) return;
@@ -127,25 +105,18 @@ export class WriteOrder {
   /** Whether any claim on a key is older than the stamp. */
   hasClaimsBefore(stamp: number): boolean {
     if (this.#unindexedStampMin < stamp) this.#index(stamp);
-    return this.#all.length > 0 && (this.#all[0] as Claim).stamp < stamp;
+    return this.#indexed.lastBefore("any", stamp) !== undefined;
   }
 
-  /** Returns a claim for which a write must wait. It prefers a recent one, which is usually the last to end. */
-  conflictOf(
-    { hashes, hasAllKeys, hasUndeclaredKeys }: Footprint,
-    stamp: number,
-    skipsWeak: boolean,
-  ): Claim | undefined {
+  /** Returns a claim for which the commands must wait. `footprint` is theirs. */
+  conflictOf(commands: readonly Command[], footprint: Footprint, stamp: number, skipsWeak: boolean): Claim | undefined {
     if (!this.hasClaimsBefore(stamp)) return undefined;
-    if (hasAllKeys) return lastBefore(this.#all, stamp, skipsWeak);
-    for (const hash of hashes) {
-      const claim = lastBefore(this.#byHash.get(hash), stamp, skipsWeak);
+    if (footprint.hasAllKeys) return this.#indexed.lastBefore("any", stamp, skipsWeak);
+    for (const hash of footprint.hashes) {
+      const claim = this.#indexed.lastBefore(hash, stamp, skipsWeak);
       if (claim !== undefined) return claim;
     }
-    return (
-      lastBefore(this.#onAllKeys, stamp, skipsWeak) ??
-      (hasUndeclaredKeys ? lastBefore(this.#abandoned, stamp, skipsWeak) : undefined)
-    );
+    return this.#indexed.lastBefore("allKeys", stamp, skipsWeak) ?? this.#doubts.conflictOf(commands, stamp);
   }
 
   onWriteDone(tookMs: number): void {
@@ -167,19 +138,7 @@ export class WriteOrder {
       }
       this.#unindexed.delete(claim);
       claim.footprint = footprint();
-      for (const claims of this.#listsOf(claim)) claims.splice(countBefore(claims, claim.stamp), 0, claim);
-    }
-  }
-
-  *#listsOf({ footprint, isAbandoned }: Claim): Iterable<Claims> {
-    if (footprint === undefined) return;
-    yield this.#all;
-    if (isAbandoned) yield this.#abandoned;
-    if (footprint.hasAllKeys || (isAbandoned && footprint.hasUndeclaredKeys)) yield this.#onAllKeys;
-    for (const hash of footprint.hashes) {
-      const claims = this.#byHash.get(hash) ?? [];
-      this.#byHash.set(hash, claims);
-      yield claims;
+      for (const list of listsOf(claim)) this.#indexed.add(list, claim);
     }
   }
 }

@@ -50,6 +50,10 @@ export class SessionPool {
     return this.#retired.length > 0;
   }
 
+  get slots(): Topology["slots"] {
+    return this.#slots;
+  }
+
   setSlots(slots: Topology["slots"]): void {
     this.#slots = slots;
   }
