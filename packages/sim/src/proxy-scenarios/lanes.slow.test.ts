@@ -228,7 +228,8 @@ describe("the state of a connection", () => {
     ["WAIT 9 200", "2"],
     ["WAITAOF 1 9 200", "[1 2]"],
   ])("%s covers writes on lanes", (wait, reply) => {
-    const { run, k } = start();
+    const { run, site, k } = start();
+    for (const { clocks } of site.hosts) clocks.isExact = true;
     const client = run.connect();
     const waitMs = () => run.timeOf(() => expect(client.ask(wait)).toEqual([reply]));
     expect(waitMs()).toBeLessThan(50);

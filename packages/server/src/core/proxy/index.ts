@@ -27,7 +27,6 @@
 
 export {
   PROXY_LIMITS,
-  PROXY_TICK_MS,
   type ProxyCounts,
   type ProxyEnv,
   type ProxyOptions,
@@ -36,3 +35,4 @@ export {
 } from "./options.ts";
 export { RedisProxy } from "./proxy.ts";
 export type { ProxyClient } from "./proxy-client.ts";
+export { PROXY_TICK_MS } from "./timing.ts";

@@ -1,8 +1,5 @@
 import type { Env, Network } from "../env/index.ts";
 
-/** The interval at which the host must call `RedisProxy.tick`. */
-export const PROXY_TICK_MS = 20;
-
 /** The most hedged requests in flight. Each takes a file descriptor. */
 export const HEDGES_MAX = 64;
 

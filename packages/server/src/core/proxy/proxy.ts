@@ -1,31 +1,22 @@
 import { assert, RateLimitedLog } from "../base/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
 import { ScriptRoutes } from "../service/dispatch/scripts/index.ts";
-import { Handshakes, HEDGE_AFTER_MS, HedgeBudget, type Shared } from "./client/index.ts";
+import { Handshakes, HedgeBudget, type Shared } from "./client/index.ts";
 import { Lanes } from "./lanes/index.ts";
-import {
-  LANES_MAX,
-  PROXY_LIMITS,
-  PROXY_TICK_MS,
-  ProxyCounts,
-  type ProxyEnv,
-  type ProxyOptions,
-  type ProxyStatus,
-} from "./options.ts";
+import { LANES_MAX, PROXY_LIMITS, ProxyCounts, type ProxyEnv, type ProxyOptions, type ProxyStatus } from "./options.ts";
 import { WriteOrder } from "./order/index.ts";
 import { OrderAdvice } from "./order-advice.ts";
 import { Client, type ProxyClient } from "./proxy-client.ts";
 import { Cancellations, type Change, Sites } from "./sites/index.ts";
+import { HEDGE_AFTER_MS, PROXY_TICK_MS } from "./timing.ts";
 
 /** A longer gap between two ticks is a stall of this process, which says nothing about the nodes. */
 const TICK_GAP_MS_MAX = 5 * PROXY_TICK_MS;
 /** After the proxy has left a node that still answers, the requests in flight there have this long to complete. */
 const GRACE_MS = 500;
 const MEMORY_CHECK_MS = 100;
-/** A shutdown gives the clients this long to finish their transactions. */
-const TRANSACTIONS_END_MS = 1_000;
-/** A shutdown waits this long for its sessions to be closed. */
-const CLOSE_SESSIONS_MS = 1_000;
+/** A shutdown gives the clients this long to finish their transactions, and then as long to the closing of sessions. */
+const SHUTDOWN_STEP_MS = 1_000;
 
 /** The proxy: its clients, and the cluster that they use. The host passes it the events of sockets, and ticks. */
 export class RedisProxy {
@@ -148,7 +139,7 @@ export class RedisProxy {
   /** Lets each client finish the commands that it has sent, except blocking ones, and then closes it. */
   beginShutdown(): void {
     this.#isShuttingDown = true;
-    this.#inputEndsMs = this.#shared.env.monotonicMs() + TRANSACTIONS_END_MS;
+    this.#inputEndsMs = this.#shared.env.monotonicMs() + SHUTDOWN_STEP_MS;
     for (const client of this.#clients) client.drain();
   }
 
@@ -157,7 +148,7 @@ export class RedisProxy {
     const emptyMs = this.#tickedMs - this.#emptySinceMs;
     const { sites, cancellations } = this.#shared;
     const hasWork = cancellations.size > 0 || sites.all.some((site) => site.hasSessionsToClose);
-    return emptyMs >= (hasWork ? CLOSE_SESSIONS_MS : 0);
+    return emptyMs >= (hasWork ? SHUTDOWN_STEP_MS : 0);
   }
 
   /** Closes all connections at once. The host must not call `tick` afterwards. */

@@ -10,8 +10,8 @@ export interface ExchangeOptions {
   /** Gets each reply as it arrives. Each command must have been sent in one piece. */
   readonly take?: (reply: Frame) => void;
   /**
-   * The commands may be sent through two nodes at once. `costly` ones are not while a healthy node says that it works on
-   * them. The caller must consider `otherAttempts` if they write.
+   * The commands may be sent through two nodes at once. `costly` ones are not while a healthy node works on them.
+   * The caller must consider `otherAttempts` if they write.
    */
   readonly hedging?: "cheap" | "costly" | undefined;
   /** Returns the commands that another connection needs before these, such as the start of their transaction. */

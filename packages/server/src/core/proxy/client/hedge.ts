@@ -36,7 +36,7 @@ export class Hedge implements LinkHandler {
     this.#greeting = greeting;
     this.#exchange = exchange;
     this.#onEnd = onEnd;
-    this.link = new Link(target.site.network, target.address, this);
+    this.link = new Link(target.site.network, target.peer.address, this);
     for (const command of greeting.commands) this.link.add(command);
   }
 

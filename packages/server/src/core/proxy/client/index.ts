@@ -13,7 +13,7 @@
 export type { Shared, Task } from "./context.ts";
 export type { Exchange, ExchangeOptions } from "./exchange.ts";
 export { Handshakes } from "./handshakes.ts";
-export { HEDGE_AFTER_MS, HedgeBudget } from "./hedge-budget.ts";
+export { HedgeBudget } from "./hedge-budget.ts";
 export { Input } from "./input.ts";
 export { LaneAccess } from "./lane-access.ts";
 export { Output } from "./output.ts";

@@ -10,6 +10,7 @@ import {
   laneIdentityOf,
 } from "../lanes/index.ts";
 import type { Peer, Target } from "../sites/index.ts";
+import { KEEPALIVE_MS } from "../timing.ts";
 import { causeOf, isError } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
 import type { Upstream } from "./upstream.ts";
@@ -19,8 +20,6 @@ const REQUEST_BYTES_MAX = LANE_BYTES_MAX / 4;
 const JOBS_AFTER_LARGE_REPLY = 64;
 /** If a client's home leads the only shard, a lane saves only system calls, and that takes this many clients. */
 const SHARING_CLIENTS_MIN = 4;
-/** CLIENT LIST shows a client that uses lanes as idle for at most this long. */
-const TOUCH_MS_MAX = 5_000;
 
 /** One client's use of lanes. It decides whether the client may use one, and tells its home what that would miss. */
 export class LaneAccess {
@@ -106,9 +105,9 @@ export class LaneAccess {
   }
 
   /** Ends a request of `count` commands. Its replies are there after `awaitReplies`. */
-  end(lane: Lane, count: number): LaneRequest {
+  end(lane: Lane, count: number, isCostly = false): LaneRequest {
     coverageProbe("proxy: request sent on a lane");
-    const request = lane.end(count, this);
+    const request = lane.end(count, this, isCostly);
     this.#requests.push(request);
     this.#inFlight += 1;
     this.#isTouchDue = true;
@@ -131,7 +130,8 @@ export class LaneAccess {
     const last = replies[replies.length - 1];
     if (heldBytes > LANE_BYTES_MAX) this.stayHome();
     // The leader may have changed.
-    if (last !== undefined && isError(last) && causeOf(last) === "MOVED") upstream.target?.site.choice.current?.hurry();
+    if (last !== undefined && isError(last) && causeOf(last) === "MOVED")
+      upstream.target?.site.choice.current?.probe.hurry();
     if (silentMs > 0) {
       if (lane.leader.probe.view?.nodeId === upstream.greeted?.nodeId) upstream.earlierSilenceMs = silentMs;
       if (this.#client.abandonIfTimedOut()) return;
@@ -160,13 +160,29 @@ export class LaneAccess {
     return options.length === 0 ? undefined : encodeCommand(["SHERD.VIA", this.#upstream.token, ...options]);
   }
 
-  /** Keeps the node's `timeout` from closing the home of a client that is busy on lanes. */
   tick(elapsedMs: number): void {
+    this.#touchHome(elapsedMs);
+    for (const request of this.#requests) this.#hedgeIfDue(request);
+  }
+
+  /** The hedge of a request on a lane is its attempt at home, which opens no connection and needs no budget. */
+  #hedgeIfDue(request: LaneRequest): void {
+    const { lane, waiter, isCostly } = request;
+    const { target } = this.#upstream;
+    if (waiter === undefined || lane.silence?.allowsHedge(isCostly) !== true) return;
+    // Another node must say in time whether the leader is only busy, and may have to take the request from the home.
+    if (target?.peer === lane.leader) this.#shared.sites.alternativeTo(target, true);
+    else target?.peer.probe.hurry();
+    if (lane.isStalled) lane.endRequest(request, lane.silence.ms);
+  }
+
+  /** Keeps the node's `timeout` from closing the home of a client that is busy on lanes, and CLIENT LIST's idle time short. */
+  #touchHome(elapsedMs: number): void {
     this.#sinceTouchMs += elapsedMs;
     if (!this.#isTouchDue) return;
     const { link, target, laneState, isInFlight } = this.#upstream;
     const timeoutSeconds = this.#shared.sites.probeOf(target)?.view?.lanes?.timeoutSeconds ?? 0;
-    if (this.#sinceTouchMs < Math.min(TOUCH_MS_MAX, (1_000 * timeoutSeconds) / 2 || TOUCH_MS_MAX)) return;
+    if (this.#sinceTouchMs < Math.min(KEEPALIVE_MS, (1_000 * timeoutSeconds) / 2 || KEEPALIVE_MS)) return;
     this.#isTouchDue = false;
     // In these cases the home has had a later command, and may be on a node that does not know SHERD.FOR.
     if (link === undefined || link.isRaw || isInFlight || laneState === undefined) return;

@@ -65,7 +65,7 @@ export class Pause {
     const { env, sites } = this.#shared;
     const kind = this.lastError && errorKindOf(this.lastError);
     if (target === undefined || (kind !== "CLUSTERDOWN" && kind !== "INDETERMINATE")) return;
-    const leaderless = (): number => target.site.choice.viewOf(target.address)?.shardsWithoutLeader ?? 0;
+    const leaderless = (): number => target.peer.probe.view?.shardsWithoutLeader ?? 0;
     for (const before = leaderless(); before > 0 && leaderless() === before; yield this.wakeAtTick())
       if (sites.route !== target || env.monotonicMs() >= untilMs) return;
   }

@@ -3,7 +3,6 @@ import { coverageProbe, latin1Bytes } from "../../base/index.ts";
 import { type ConnectionState, type LaneState, noEffectError } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
 import {
-  addressText,
   errorFrame,
   type Frame,
   isError,
@@ -254,14 +253,14 @@ export class Upstream implements LinkHandler, Watched {
     if (preferred === undefined || this.#isUnusable) return;
     const dialed = sites.overflow.homeInsteadOf(preferred);
     const greeting = new Greeting(this, orderedPipelines);
-    this.link = new Link(dialed.site.network, dialed.address, this);
+    this.link = new Link(dialed.site.network, dialed.peer.address, this);
     this.target = dialed;
     for (const command of greeting.commands) this.send(command);
     const { replies } = yield* this.exchange(greeting.commands.length, HANDSHAKE);
     const { target } = this;
     const state = greeting.stateIn(replies, target, sites);
     if (state === undefined) return replies[0] && this.#onRefused(replies[0], target);
-    if (state.nodeId !== target.nodeId && target === sites.target) target.site.choice.markBalanced();
+    if (state.nodeId !== target.nodeId && target === sites.target) target.site.balanced.add(target.peer.name);
     if (state.wasClosed) this.#owner.dismiss("the node has closed it, as for CLIENT KILL or a timeout");
     const error = greeting.errorIn(replies);
     if (error !== undefined) return this.#onStateRefused(error, state);
@@ -287,7 +286,7 @@ export class Upstream implements LinkHandler, Watched {
   #onRefused(reply: Frame, target: Target): void {
     const { log, env, sites } = this.#shared;
     if (isError(reply)) {
-      const fields = { address: addressText(target.address), error: lineOf(reply) };
+      const fields = { address: target.peer.name, error: lineOf(reply) };
       log.log(env.monotonicMs(), "warn", "refused", "a node refuses connections", fields);
     }
     if (!isFullNode(reply) || sites.overflow.onFull(target) || this.state !== undefined) return;
@@ -316,7 +315,7 @@ export class Upstream implements LinkHandler, Watched {
     const message =
       "a connection to a node is replaced, because a request or its reply was lost; a firewall may have dropped it";
     log.log(env.monotonicMs(), "warn", "deadline", message, {
-      address: this.target && addressText(this.target.address),
+      address: this.target?.peer.name,
       silentMs: Math.round(silentMs),
     });
     this.onClose();

@@ -1,26 +1,20 @@
-import { coverageProbe } from "../../base/index.ts";
+import { coverageProbe, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { ConnectionState } from "../../execution/commands/index.ts";
-import type { Target } from "../sites/index.ts";
+import { Silence, type Target } from "../sites/index.ts";
+import { HEDGE_AFTER_MS, ROUND_TRIP_MS } from "../timing.ts";
 import type { Link } from "../wire/index.ts";
 import type { Shared, Waiter } from "./context.ts";
 import type { Exchange } from "./exchange.ts";
 import { Greeting, type Identity } from "./greeting.ts";
 import { Hedge } from "./hedge.ts";
-import { HEDGE_AFTER_MS } from "./hedge-budget.ts";
 import type { Pause } from "./pause.ts";
-import { Silence, SLOW_MS } from "./silence.ts";
 
-const HANDSHAKE_MS_MAX = 10_000;
-/** A node of 0.8.0 cannot say whether it works on a request. This is longer than its own timeouts, and than WAIT. */
-const UNCONFIRMED_MS_MAX = 75_000;
 /** A coordinator of 0.8.0 aborts a batch for each copy of a write, so behind a healthy node, hedges wait this long. */
 const OLD_COORDINATOR_HEDGE_MS = 5_000;
 /** A larger request is costly to send twice. */
 const SMALL_JOB_BYTES_MAX = 256 * 1024;
 /** A large request is hedged later, by the time that it would take at this rate. */
 const SLOWEST_BYTES_PER_MS = 2_000;
-/** A hedge that is refused is followed by another after this time, which doubles. */
-const REFUSED_DELAY_MS = 40;
 
 /** The connection whose exchange is watched. */
 export interface Watched extends Identity {
@@ -48,6 +42,8 @@ export class Watchdog {
   readonly #exchange: Exchange;
   readonly #earlierTimeouts: number;
   #silence: Silence | undefined;
+  /** `Link.activity` when the silence began. */
+  #activity = 0;
   #hedges = 0;
   /** The time until the current hedge may be given up, or the next one may start. */
   #backOffMs = 0;
@@ -72,17 +68,17 @@ export class Watchdog {
     const silence = this.#silence;
     this.#backOffMs -= elapsedMs;
     if (exchange.isComplete || link === undefined || target === undefined) return this.#client.resume();
-    if (silence?.activity !== link.activity || link.isPaused) {
-      this.#silence = new Silence(link.activity, this.#client.isBlocked, this.#earlierTimeouts);
+    if (silence === undefined || this.#activity !== link.activity || link.isPaused) {
+      this.#activity = link.activity;
+      this.#silence = new Silence(target.site.peers, target.peer, this.#client.isBlocked, this.#earlierTimeouts);
       if (silence === undefined && this.#hedges === 0) this.#silence.ms = this.#upstream.earlierSilenceMs;
       return;
     }
-    silence.ms += elapsedMs;
-    if (silence.isPastDeadline(exchange.options.isHandshake === true ? HANDSHAKE_MS_MAX : UNCONFIRMED_MS_MAX))
+    silence.tick(elapsedMs, greeted);
+    if (silence.isPastDeadline || (exchange.options.isHandshake === true && silence.ms >= REQUEST_MS_MAX))
       return this.#upstream.onDeadline(silence.ms, this.#client.isBlocked && !silence.isLost);
     if (greeted !== undefined && this.#shouldWaitElsewhere(target)) return this.#upstream.onDeadline(silence.ms, true);
-    if (greeted !== undefined && silence.takeCheck()) this.#shared.sites.probeOf(target)?.check(greeted, silence);
-    if (silence.ms >= SLOW_MS && this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
+    if (this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
   }
 
   /** Call this before the first attempt's frame is handled. */
@@ -94,8 +90,7 @@ export class Watchdog {
   /** Call this when the exchange has ended in any way. */
   end(): void {
     const exchange = this.#exchange;
-    const isSlow = (this.#silence?.ms ?? 0) >= SLOW_MS && !this.#client.isBlocked;
-    if (isSlow && exchange.isComplete && exchange.isResult(exchange.replies)) this.#shared.hedges.onSlowReply();
+    if (exchange.isComplete && exchange.isResult(exchange.replies)) this.#silence?.onResult();
     this.endHedge();
   }
 
@@ -113,28 +108,32 @@ export class Watchdog {
     return !this.#upstream.isPinned && (sites.detour ?? sites.alternativeTo(target, true)) !== undefined;
   }
 
-  #mayHedge({ isNodeWorking, ms }: Silence): boolean {
-    const { sites, hedges } = this.#shared;
-    const { hedging } = this.#exchange.options;
-    if (hedging === undefined || this.#backOffMs > 0 || this.#upstream.isPinned || !hedges.isAvailable) return false;
-    if (ms < OLD_COORDINATOR_HEDGE_MS && this.#mayUseOldCoordinator) return false;
-    // If a hedge is waiting too, the shard is probably slow, and a third attempt would add to that.
-    if (hedging === "cheap" && this.#upstream.jobBytes <= SMALL_JOB_BYTES_MAX && this.hedge === undefined) return true;
-    return !isNodeWorking || sites.detour !== undefined || sites.active?.choice.isHealthy === false;
+  #mayHedge(silence: Silence): boolean {
+    if (this.#exchange.options.hedging === undefined || this.#backOffMs > 0 || this.#upstream.isPinned) return false;
+    if (silence.ms < OLD_COORDINATOR_HEDGE_MS && this.#mayUseOldCoordinator) return false;
+    return this.#shared.hedges.isAvailable && silence.allowsHedge(this.#isCostly);
+  }
+
+  /** If a hedge is waiting too, the shard is probably slow, and a third attempt would add to that. */
+  get #isCostly(): boolean {
+    const isLarge = this.#upstream.jobBytes > SMALL_JOB_BYTES_MAX;
+    return this.#exchange.options.hedging === "costly" || isLarge || this.hedge !== undefined;
   }
 
   get #mayUseOldCoordinator(): boolean {
     const { greeted, target } = this.#upstream;
     if (greeted === undefined || greeted.connection !== undefined) return false;
-    return target?.site.hasSeveralShards === true && target.site.choice.isHealthy;
+    return target?.site.hasSeveralShards === true && target.peer.isHealthy;
   }
 
   #hedgeIfDue(silence: Silence, from: Target): void {
     const { sites, hedges, counts } = this.#shared;
     // Without a quorum, further attempts would only wait on nodes, where they outlast their client.
     const mayAwaitLeader = this.#hedges === 0 && !this.#upstream.pause.isActive;
+    // The leader that the node lacks may be another shard's, so a request in progress needs a better node.
+    const needsBetter = this.#isCostly && silence.isInProgress;
     // Asking early starts the search for the other node.
-    const target = sites.alternativeTo(from, mayAwaitLeader);
+    const target = sites.alternativeTo(from, mayAwaitLeader && !needsBetter);
     const dueMs = HEDGE_AFTER_MS + Math.floor(this.#upstream.jobBytes / SLOWEST_BYTES_PER_MS);
     if (target === undefined || silence.ms < dueMs || this.#client.abandonIfTimedOut()) return;
     this.endHedge();
@@ -149,13 +148,14 @@ export class Watchdog {
   #onHedgeEnd(hasWon: boolean): void {
     if (!hasWon) {
       this.endHedge();
-      this.#backOffMs = REFUSED_DELAY_MS * 2 ** this.#hedges;
+      this.#backOffMs = ROUND_TRIP_MS * 2 ** this.#hedges;
       return this.#client.resume();
     }
     coverageProbe("proxy: hedge won");
     const { hedges, counts, sites } = this.#shared;
     const hedge = this.hedge as Hedge;
     this.hedge = undefined;
+    this.#silence?.onOvertaken();
     this.#silence = undefined;
     hedges.end(true);
     counts.hedgesWon += 1;

@@ -59,7 +59,7 @@ export function* attemptOnLanes(caller: Caller, parts: readonly Part[]): Task<bo
     const [part, lane] = [parts[at] as Part, found[at] as Lane];
     if (part.attempts.isNumbered) lanes.recordWrite(part.shard);
     lanes.begin(lane);
-    part.onLane = lanes.end(lane, part.send(lane));
+    part.onLane = lanes.end(lane, part.send(lane), part.attempts.hedging === "costly");
   }
   yield* lanes.awaitReplies();
   for (const part of parts) {

@@ -50,9 +50,8 @@ function* attempt(
   if (mayAttempt?.() === false) return undefined;
   if (isFirst && (yield* attemptOnLanes(caller, parts))) return undefined;
   const counts = parts.map((part) => part.send(upstream));
-  const hedging = parts.every(({ attempts }) => attempts.hedging !== undefined)
-    ? parts[0]?.attempts.hedging
-    : undefined;
+  const kinds = parts.map(({ attempts }) => attempts.hedging);
+  const hedging = kinds.includes(undefined) ? undefined : kinds.includes("costly") ? "costly" : "cheap";
   const exchange = yield* upstream.exchange(
     counts.reduce((sum, count) => sum + count),
     { hedging },

@@ -32,7 +32,8 @@ export function orderOf({ upstream: { state }, shared }: Caller): "yes" | "no" |
   if (state === undefined) return "yes";
   if (state.isOrdered === undefined && shared.orderedPipelines !== undefined) return shared.orderedPipelines;
   const site = shared.sites.active;
-  const source = state.isOrdered !== undefined ? state : site?.choice.current?.isFresh === true ? site.view : undefined;
+  const source =
+    state.isOrdered !== undefined ? state : site?.choice.current?.probe.isFresh === true ? site.view : undefined;
   if (source?.isOrdered !== false) return "yes";
   return source.isOrderedBySlot === true ? "slot" : "no";
 }

@@ -6,7 +6,7 @@
  * - Lanes affect only speed. A request that gets no lane, or no result there, can always be sent home.
  * - A lane carries commands only after a node of the right cluster has confirmed its user.
  * - A lane is never paused, and its commands in flight are bounded.
- * - Every request ends: with its replies, when its lane closes, or after a short silence.
+ * - Every request ends: with its replies, when its lane closes, or when it is hedged.
  *
  * It does not: decide which clients and commands may use a lane, or repeat anything.
  */

@@ -1,7 +1,8 @@
 import { coverageProbe } from "../../base/index.ts";
-import type { Network } from "../../env/index.ts";
-import type { Peer } from "../sites/index.ts";
-import { type Frame, Link, type LinkHandler } from "../wire/index.ts";
+import type { ConnectionState } from "../../execution/commands/index.ts";
+import { type Peer, Silence, type Site } from "../sites/index.ts";
+import { HEDGE_AFTER_MS, PATIENCE_MS } from "../timing.ts";
+import { type Frame, isError, Link, type LinkHandler } from "../wire/index.ts";
 
 /** A node has this many commands of one connection in flight, so more would only queue. */
 const LANE_COMMANDS_MAX = 1_024;
@@ -9,20 +10,11 @@ const LANE_COMMANDS_MAX = 1_024;
 export const LANE_BYTES_MAX: number = 1024 * 1024;
 /** A lane is closed once the replies to one batch of reads are larger, because the rest would hold up all its clients. */
 const HELD_BYTES_MAX = 2 * LANE_BYTES_MAX;
-/**
- * A lane has stalled after this long without a byte, or after some times its usual silence. Its requests then go home,
- * a little earlier than they would have been hedged there.
- */
-const STALL_MS_MIN = 260;
-const STALL_MS_MAX = 1_000;
-const STALL_PER_USUAL_SILENCE = 3;
-const AVERAGED_SILENCES = 8;
-/** A stalled lane is closed when its leader stops serving, or else after this long, unless clients are paused. */
-const SILENCE_MS_MAX = 5_000;
-const HANDSHAKE_MS_MAX = 1_000;
+/** A stalled lane holds up nobody, and its late replies end doubts, so it is kept four times as long as a home. */
+const REPRIEVES = 2;
 
 export interface LaneWaiter {
-  /** The request has all its replies, or its lane has closed or stalled after a silence of `silentMs`. */
+  /** The request has all its replies, or has ended without them after a silence of `silentMs`. */
   onRequestEnd(request: LaneRequest, silentMs: number): void;
 }
 
@@ -31,6 +23,8 @@ export interface LaneRequest {
   readonly lane: Lane;
   /** Some are missing if the lane has closed, and come later if it has stalled. The commands may then still run. */
   readonly replies: Frame[];
+  /** It would run again if it were hedged, and may be expensive. */
+  readonly isCostly: boolean;
   heldBytes: number;
   /** It is undefined once the request has ended. A waiter that gives up must clear it. */
   waiter: LaneWaiter | undefined;
@@ -45,12 +39,17 @@ interface QueuedRequest extends LaneRequest {
 /** One shared connection. It passes the replies to its requests, in order. */
 export class Lane implements LinkHandler {
   readonly leader: Peer;
-  /** The handshake has succeeded. */
-  isReady = false;
+  /** The reply to the handshake, once that has succeeded. */
+  greeted: ConnectionState | undefined;
+  /** It begins at the first tick at which a request is in flight, and ends with the next replies. */
+  silence: Silence | undefined;
+  /** Hedges are due, and the lane takes no request until it has answered all. */
+  isStalled = false;
   /** The number of commands in flight. */
   load = 0;
   /** For how long the lane has had none. */
   idleMs = 0;
+  readonly #site: Site;
   readonly #link: Link;
   readonly #defer: (work: () => void) => void;
   #first: QueuedRequest | undefined;
@@ -60,15 +59,12 @@ export class Lane implements LinkHandler {
   #bytes = 0;
   #addedBytes = 0;
   #isWriteDue = false;
-  /** For how long a request has had no byte, counted from the first tick. */
-  #silentMs: number | undefined;
-  #usualSilenceMs = 0;
-  #isStalled = false;
 
-  constructor(network: Pick<Network, "dial">, leader: Peer, defer: (work: () => void) => void) {
+  constructor(site: Site, leader: Peer, defer: (work: () => void) => void) {
+    this.#site = site;
     this.leader = leader;
     this.#defer = defer;
-    this.#link = new Link(network, leader.probe.address, this);
+    this.#link = new Link(site.network, leader.address, this);
   }
 
   get isClosed(): boolean {
@@ -77,7 +73,7 @@ export class Lane implements LinkHandler {
 
   /** The lane is open and answers. */
   get isUsable(): boolean {
-    return this.isReady && !this.#isStalled && !this.isClosed;
+    return this.greeted !== undefined && !this.isStalled && !this.isClosed;
   }
 
   hasRoomFor(commands: number, bytes: number): boolean {
@@ -101,9 +97,18 @@ export class Lane implements LinkHandler {
   }
 
   /** Ends a request of `count` commands. It is written together with those that the same event has caused. */
-  end(count: number, waiter: LaneWaiter): LaneRequest {
+  end(count: number, waiter: LaneWaiter, isCostly = false): LaneRequest {
     const bytes = this.#addedBytes;
-    const request = { lane: this, replies: [], heldBytes: 0, waiter, bytes, repliesLeft: count, next: undefined };
+    const request = {
+      lane: this,
+      replies: [],
+      isCostly,
+      heldBytes: 0,
+      waiter,
+      bytes,
+      repliesLeft: count,
+      next: undefined,
+    };
     if (this.#last === undefined) this.#first = request;
     else this.#last.next = request;
     this.#last = request;
@@ -126,22 +131,21 @@ export class Lane implements LinkHandler {
       this.idleMs += elapsedMs;
       return;
     }
-    this.#silentMs = this.#silentMs === undefined ? 0 : this.#silentMs + elapsedMs;
-    const stallMs = Math.min(STALL_MS_MAX, Math.max(STALL_MS_MIN, STALL_PER_USUAL_SILENCE * this.#usualSilenceMs));
+    this.silence?.tick(elapsedMs, this.greeted);
+    this.silence ??= new Silence(this.#site.peers, this.leader, false, REPRIEVES);
     // The memory of a reply that nobody waits for is charged to no client.
     const isWasteful = this.#first.waiter === undefined && this.#link.bufferedBytes > LANE_BYTES_MAX;
-    if (isWasteful || this.#isDead(this.#silentMs)) this.close();
-    else if (this.isUsable && this.#silentMs >= stallMs) {
+    if (isWasteful || this.#isDead(this.silence)) this.close();
+    else if (this.isUsable && this.silence.ms >= HEDGE_AFTER_MS && this.silence.allowsHedge(false)) {
       coverageProbe("proxy: lane stalled");
-      this.#isStalled = true;
-      this.#endRequests();
+      this.isStalled = true;
     }
   }
 
-  #isDead(silentMs: number): boolean {
-    if (!this.isReady) return silentMs >= HANDSHAKE_MS_MAX;
-    const { view } = this.leader;
-    return this.#isStalled && (view === undefined || (view.lanes !== undefined && silentMs >= SILENCE_MS_MAX));
+  #isDead({ ms, isPastDeadline }: Silence): boolean {
+    if (this.greeted === undefined) return ms >= PATIENCE_MS;
+    const { leader } = this;
+    return isPastDeadline || (this.isStalled && leader.view === undefined && !this.#site.peers.isBusy(leader));
   }
 
   close(): void {
@@ -151,10 +155,11 @@ export class Lane implements LinkHandler {
 
   #endRequests(): void {
     for (let request = this.#first; request !== undefined; request = request.next)
-      this.#endRequest(request, this.#silentMs ?? 0);
+      this.endRequest(request, this.silence?.ms ?? 0);
   }
 
-  #endRequest(request: LaneRequest, silentMs: number): void {
+  /** Ends the wait for a request. Missing replies may still come. */
+  endRequest(request: LaneRequest, silentMs: number): void {
     const { waiter } = request;
     request.waiter = undefined;
     waiter?.onRequestEnd(request, silentMs);
@@ -175,14 +180,14 @@ export class Lane implements LinkHandler {
     request.next = undefined;
     if (this.#first === undefined) {
       this.#last = undefined;
-      this.#isStalled = false;
+      this.isStalled = false;
     }
-    this.#endRequest(request, 0);
+    if (!isError(frame)) this.silence?.onResult();
+    this.endRequest(request, 0);
   }
 
   onFramesEnd(): void {
-    this.#usualSilenceMs += ((this.#silentMs ?? 0) - this.#usualSilenceMs) / AVERAGED_SILENCES;
-    this.#silentMs = undefined;
+    this.silence = undefined;
   }
 
   onClose(): void {

@@ -2,7 +2,8 @@ import { encodeCommand } from "@sherd/client/protocol";
 import type { RateLimitedLog } from "../../base/index.ts";
 import type { ConnectionState, NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv } from "../options.ts";
-import { PEER_IDLE_MS, type Peer, type Site } from "../sites/index.ts";
+import type { Peer, Site } from "../sites/index.ts";
+import { IDLE_MS, retryDelayMs } from "../timing.ts";
 import { errorKindOf, type Frame, isError, jsonOf, lineOf, newToken } from "../wire/index.ts";
 import type { LaneIdentity } from "./identity.ts";
 import { Lane } from "./lane.ts";
@@ -19,9 +20,6 @@ const KINDS = 3;
 const SMALL_COMMANDS_MAX = 16;
 const SMALL_BYTES_MAX = 16 * 1024;
 const LANES_PER_BUNDLE_MAX = 4;
-/** The delay after a failed handshake doubles from the first to the longest. */
-const RETRY_MS_FIRST = 100;
-const RETRY_MS_MAX = 10_000;
 
 /** The interchangeable lanes of one identity, shard, kind and depth. */
 interface Bundle {
@@ -96,13 +94,13 @@ export class Lanes {
     this.#sizeMax = sizeMax;
     for (const lane of this.#all) {
       lane.tick(elapsedMs);
-      const isUnwanted = lane.idleMs >= PEER_IDLE_MS || this.#retired.has(lane) || this.#all.size > sizeMax;
+      const isUnwanted = lane.idleMs >= IDLE_MS || this.#retired.has(lane) || this.#all.size > sizeMax;
       if (isUnwanted && lane.load === 0) lane.close();
       if (lane.isClosed) this.#all.delete(lane);
     }
     for (const [key, group] of this.#groups) {
       group.idleMs += elapsedMs;
-      if (group.idleMs >= PEER_IDLE_MS) this.#groups.delete(key);
+      if (group.idleMs >= IDLE_MS) this.#groups.delete(key);
     }
   }
 
@@ -138,14 +136,14 @@ export class Lanes {
     return bundle;
   }
 
-  #open({ network }: Site, group: Group, bundle: Bundle, shard: number): void {
+  #open(site: Site, group: Group, bundle: Bundle, shard: number): void {
     const env = this.#env;
     const view = bundle.leader.view as NodeView;
     if (group.isGreeting || group.refusedVersion === view.mapVersion || view.room !== "ample") return;
     if (this.#all.size >= this.#sizeMax || env.monotonicMs() < bundle.retryAtMs) return;
     bundle.lanes = bundle.lanes.filter(({ isClosed }) => !isClosed);
     if (bundle.lanes.length === LANES_PER_BUNDLE_MAX) return;
-    const lane = new Lane(network, bundle.leader, env.defer);
+    const lane = new Lane(site, bundle.leader, env.defer);
     const via = encodeCommand(["SHERD.VIA", newToken(env), ...this.#viaOptions, "LANE", `${shard}`]);
     const greeting = [...group.identity.commands, via];
     for (const command of greeting) lane.send(command);
@@ -162,15 +160,18 @@ export class Lanes {
     const state = last && jsonOf<ConnectionState>(last);
     const isLeader = state?.clusterId === view.clusterId && state.nodeId === view.nodeId && !state.isDemoted;
     group.isGreeting = false;
-    lane.isReady = error === undefined && isLeader && state.lane?.user === user;
-    bundle.failures = lane.isReady ? 0 : bundle.failures + 1;
-    if (lane.isReady) return;
+    if (error === undefined && isLeader && state.lane?.user === user) {
+      lane.greeted = state;
+      bundle.failures = 0;
+      return;
+    }
+    bundle.failures += 1;
     lane.close();
     const nowMs = this.#env.monotonicMs();
-    bundle.retryAtMs = nowMs + Math.min(RETRY_MS_MAX, RETRY_MS_FIRST * 2 ** (bundle.failures - 1));
+    bundle.retryAtMs = nowMs + retryDelayMs(bundle.failures);
     if (error === undefined) return;
     if (errorKindOf(error) === "WRONGPASS") group.refusedVersion = view.mapVersion;
     const message = "a leader refuses a shared connection, so the user's commands take a slower path";
-    this.#log.log(nowMs, "warn", "lane", message, { address: lane.leader.probe.name, user, error: lineOf(error) });
+    this.#log.log(nowMs, "warn", "lane", message, { address: lane.leader.name, user, error: lineOf(error) });
   }
 }

@@ -2,6 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from "../../base/index.ts";
 import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv } from "../options.ts";
+import { HEDGE_AFTER_MS, RETRY_MS } from "../timing.ts";
 import {
   type Address,
   errorKindOf,
@@ -24,9 +25,6 @@ const PENDING_MAX = 50_000;
 const WRITES_PER_REQUEST_MAX = 256;
 /** Each request takes a file descriptor. */
 const REQUESTS_MAX = 8;
-/** The timeout doubles with each request that fails. */
-const TIMEOUT_MS_FIRST = 300;
-const RETRY_MS = 100;
 
 /** A write in doubt that nobody repeats any more. */
 export interface Cancellation {
@@ -44,12 +42,14 @@ interface Queue {
   request: SideRequest | undefined;
   /** `Sites.route` when the request was sent. */
   route: Target | undefined;
+  /** The number of requests in a row that have achieved nothing. The timeout doubles with each. */
   failures: number;
   /** The number of requests in a row that a full node has refused. */
   refusals: number;
   dueMs: number;
 }
 
+const inTurn = <T>(items: readonly T[], turn: number): T => items[turn % items.length] as T;
 const isDenial = (reply: Frame): boolean => ["NOAUTH", "NOPERM"].includes(errorKindOf(reply) ?? "");
 const isStoredError = (reply: Frame): boolean => isOwnError(reply) && !startsWith(reply, "-ERR unknown command");
 const isTransient = (reply: Frame): boolean => isRetryable(reply, false) || errorKindOf(reply) === "INDETERMINATE";
@@ -137,15 +137,17 @@ export class Cancellations {
     if (writes.size === 0) return;
     const address = this.#addressFor(queue, route);
     const opening = [encodeCommand(["SHERD.VIEW", `${site.knownVersion}`]), ...(this.#login ? [this.#login] : [])];
-    const timeoutMs = Math.min(TIMEOUT_MS_FIRST * 2 ** queue.failures, REQUEST_MS_MAX);
+    const timeoutMs = Math.min(HEDGE_AFTER_MS * 2 ** queue.failures, REQUEST_MS_MAX);
     queue.route = route;
     queue.request = new SideRequest(site.network, address, [opening, ...writes.values()].flat(), timeoutMs, (all) => {
       const view = all[0] && jsonOf<NodeView>(all[0]);
       const replies = view !== undefined && site.accepts(view) ? all.slice(opening.length) : [];
       let hasProgress = false;
-      for (const [write, { length }] of writes)
-        if (replies.length >= length && this.#judge(queue, write, replies.splice(0, length))) hasProgress = true;
-        else if (replies.length < length) break;
+      for (const [write, commands] of writes) {
+        // The connection has ended before the replies for this write and all later ones.
+        if (replies.length < commands.length) break;
+        if (this.#judge(queue, write, replies.splice(0, commands.length))) hasProgress = true;
+      }
       queue.refusals = all[0] !== undefined && isFullNode(all[0]) ? queue.refusals + 1 : 0;
       // A refusal comes at once, so it is no reason for a longer timeout.
       if (queue.refusals === 0) queue.failures = hasProgress ? 0 : queue.failures + 1;
@@ -153,16 +155,13 @@ export class Cancellations {
     });
   }
 
-  /**
-   * The proxy's node is the likely cause of the doubt, so the attempts alternate, and begin with another. After a
-   * refusal by a full node, all nodes are tried in turn.
-   */
   #addressFor({ failures, refusals }: Queue, route: Target): Address {
-    const addresses = refusals === 0 ? [] : [...route.site.addresses.values()];
-    if (addresses.length > 0) return addresses[(failures + refusals) % addresses.length] as Address;
-    const avoidsRoute = (failures % 2 === 0) === (route === this.#sites.target);
-    const other = this.#sites.alternativeTo(route, true);
-    return (avoidsRoute ? (other ?? route) : route).address;
+    // After a refusal by a full node, all nodes are tried in turn.
+    if (refusals > 0) return inTurn([...route.site.addresses.values()], failures + refusals);
+    // The proxy's node is the likely cause of the doubt, so the attempts alternate, and begin with another node.
+    const other = this.#sites.alternativeTo(route, true) ?? route;
+    const isOnDetour = route !== this.#sites.target;
+    return inTurn(isOnDetour ? [route, other] : [other, route], failures).peer.address;
   }
 
   /** Returns whether the write has completed a step. */

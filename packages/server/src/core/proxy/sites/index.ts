@@ -1,6 +1,7 @@
 /**
  * sites: decides which node the proxy uses, and of which cluster. A *site* is one cluster, with the sessions that the
- * proxy has opened there.
+ * proxy has opened there. `Peers` is the table of its nodes, and `Silence` judges a request that one of them leaves
+ * without a reply.
  *
  * Invariants
  * - The proxy leaves a node only for one that has just answered, and that is in a better state.
@@ -13,9 +14,9 @@
  */
 
 export { Cancellations } from "./cancellations.ts";
-export { PEER_IDLE_MS, type Peer } from "./peers.ts";
-export type { ConnectionCheck } from "./probe.ts";
+export type { Peer } from "./peer.ts";
 export type { Session } from "./session-pool.ts";
+export { Silence } from "./silence.ts";
 export { Site } from "./site.ts";
 export { type Change, Sites } from "./sites.ts";
 export type { Target } from "./target.ts";

@@ -1,15 +1,13 @@
 import type { NodeView } from "../../execution/commands/index.ts";
-import { addressText } from "../wire/index.ts";
-import { PATIENCE_MS } from "./node-choice.ts";
-import { PEER_IDLE_MS, type Peer } from "./peers.ts";
+import { IDLE_MS, PATIENCE_MS, RETRY_MS_MAX } from "../timing.ts";
+import type { Peer } from "./peer.ts";
 import type { Target } from "./target.ts";
 
-/** A node that has refused a connection counts as full for this long, unless it says otherwise. One of 0.8.0 cannot. */
-const REFUSAL_MS = 3_000;
 const ROOM = { none: 0, little: 1, ample: 2 } as const;
 
 interface Home {
-  readonly peer: Peer;
+  /** `Peer.losses` when the home began. */
+  readonly losses: number;
   /** For how long no client has used the node, and for how long it has lacked a leader that the proxy's node reaches. */
   idleMs: number;
   limitedMs: number;
@@ -18,7 +16,7 @@ interface Home {
 /** Gives clients a home on other nodes while the proxy's node is full. A client then stays there. */
 export class Overflow {
   readonly #homes: Map<Target, Home> = new Map();
-  /** The recent refusals by node id, each with the view that it has proved wrong. */
+  /** The recent refusals by node id. Each counts until a later view says otherwise, which one of 0.8.0 cannot. */
   readonly #refusals: Map<string, { readonly view: NodeView | undefined; leftMs: number }> = new Map();
   readonly #random32: () => number;
 
@@ -34,13 +32,12 @@ export class Overflow {
   use(target: Target | undefined): Peer | undefined {
     const home = target && this.#homes.get(target);
     if (home !== undefined) home.idleMs = 0;
-    return home?.peer;
+    return home && target?.peer;
   }
 
   /** Returns the node for a new connection, which is `preferred` unless that is full. Moving earlier would break CLIENT TRACKING REDIRECT. */
   homeInsteadOf(preferred: Target): Target {
-    const { site, address } = preferred;
-    const view = site.choice.viewOf(address);
+    const { view } = preferred.peer.probe;
     const room = this.#roomOf(view);
     if (view === undefined || room > ROOM.none) return preferred;
     const peers = this.#peersOf(preferred).filter((peer) => !isLimited(peer.view, view));
@@ -49,18 +46,15 @@ export class Overflow {
     const best = peers.filter((peer) => this.#roomOf(peer.view) === most);
     const peer = best[this.#random32() % best.length] as Peer;
     const { nodeId } = peer.view as NodeView;
-    for (const [target, home] of this.#homes) if (home.peer === peer && target.nodeId === nodeId) return target;
-    const target = { site, address: peer.probe.address, nodeId };
-    this.#homes.set(target, { peer, idleMs: 0, limitedMs: 0 });
+    for (const target of this.#homes.keys()) if (target.peer === peer && target.nodeId === nodeId) return target;
+    const target = { site: preferred.site, peer, nodeId };
+    this.#homes.set(target, { losses: peer.losses, idleMs: 0, limitedMs: 0 });
     return target;
   }
 
   /** The node has refused a connection because of `maxclients`. Returns whether another node may have room. */
   onFull(target: Target): boolean {
-    this.#refusals.set(target.nodeId, {
-      view: this.use(target)?.view ?? target.site.choice.viewOf(target.address),
-      leftMs: REFUSAL_MS,
-    });
+    this.#refusals.set(target.nodeId, { view: target.peer.probe.view, leftMs: RETRY_MS_MAX });
     const hasRoom = (view: NodeView | undefined): boolean => view?.nodeId !== target.nodeId && this.#roomOf(view) > 0;
     if (hasRoom(target.site.choice.current?.view)) return true;
     return this.#peersOf(target).some(({ isPending, view }) => isPending || hasRoom(view));
@@ -74,14 +68,14 @@ export class Overflow {
     }
     const { size } = this.#homes;
     for (const [target, home] of this.#homes) {
-      const { peer } = home;
+      const { peer } = target;
       const { peers, choice } = target.site;
       home.idleMs += elapsedMs;
       home.limitedMs = isLimited(peer.view, choice.current?.view) ? home.limitedMs + elapsedMs : 0;
       // As for the proxy's node, a move closes subscribers, so it needs a better node and spares one that is only busy.
-      const isBusy = choice.current?.view?.busyNodes?.includes(target.nodeId) === true;
-      const hasFailed = Math.max(peer.downMs, home.limitedMs) >= PATIENCE_MS && choice.isServing && !isBusy;
-      if (hasFailed || home.idleMs >= PEER_IDLE_MS || peers.use(peer.probe.name) !== peer) this.#homes.delete(target);
+      const hasFailed = Math.max(peer.downMs, home.limitedMs) >= PATIENCE_MS && choice.isServing && !peers.isBusy(peer);
+      const isCutOff = peer.losses !== home.losses || peers.use(peer.name) !== peer;
+      if (hasFailed || isCutOff || home.idleMs >= IDLE_MS) this.#homes.delete(target);
     }
     return this.#homes.size < size;
   }
@@ -90,8 +84,8 @@ export class Overflow {
     this.#homes.clear();
   }
 
-  #peersOf({ site, address }: Target): Peer[] {
-    const skipped = [addressText(address), site.choice.current?.name];
+  #peersOf({ site, peer }: Target): Peer[] {
+    const skipped = [peer.name, site.choice.current?.name];
     return [...site.addresses.keys()].flatMap((name) => (skipped.includes(name) ? [] : (site.peers.use(name) ?? [])));
   }
 

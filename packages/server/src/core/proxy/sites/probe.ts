@@ -1,20 +1,9 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import type { Network } from "../../env/index.ts";
 import { type ConnectionState, type NodeView, VIEW_CONNECTIONS_MAX } from "../../execution/commands/index.ts";
-import {
-  type Address,
-  addressText,
-  type Frame,
-  isError,
-  jsonOf,
-  Link,
-  type LinkHandler,
-  lineOf,
-} from "../wire/index.ts";
+import { PROBE_MS, ROUND_TRIP_MS } from "../timing.ts";
+import { type Address, type Frame, isError, jsonOf, Link, type LinkHandler, lineOf } from "../wire/index.ts";
 
-const PROBE_MS = 250;
-/** The interval while there are connections to ask about, or the view may be outdated. */
-const CHECKING_PROBE_MS = 40;
 /** A view of the largest cluster is far smaller. */
 const REPLY_BYTES_MAX = 4 * 1024 * 1024;
 const TEXT_SHOWN_MAX = 200;
@@ -37,20 +26,16 @@ export interface ProbeOwner {
   /** It rises whenever the earlier views are known to be outdated. */
   readonly epoch: number;
   onView(probe: Probe, view: NodeView): void;
-  onFailure?(probe: Probe): void;
-  onLoginRefused?(login: Uint8Array, error: string): void;
+  onFailure(probe: Probe): void;
+  onLoginRefused(login: Uint8Array, error: string): void;
 }
 
 /** A connection on which the proxy asks one node for its view, four times a second. */
 export class Probe implements LinkHandler {
-  readonly address: Address;
-  readonly name: string;
   /** The latest answer. */
   view: NodeView | undefined;
   /** Why the probe has ended. */
   failure: string | undefined;
-  /** Why the previous probe of this address has failed. */
-  readonly earlierFailure: string | undefined;
   /** For how long a question has had no answer. */
   silentMs = 0;
   /** For how long the probe has been idle, or has been over. */
@@ -68,10 +53,7 @@ export class Probe implements LinkHandler {
   #viewEpoch = -1;
   #isHurried = false;
 
-  constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner, earlierFailure?: string) {
-    this.earlierFailure = earlierFailure;
-    this.address = address;
-    this.name = addressText(address);
+  constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner) {
     this.#owner = owner;
     this.#link = new Link(network, address, this);
     this.ask();
@@ -83,7 +65,7 @@ export class Probe implements LinkHandler {
     else this.silentMs += elapsedMs;
     if (this.#link.bufferedBytes > REPLY_BYTES_MAX) this.onClose("malformed");
     const isUrgent = this.#checks.size > 0 || this.#isHurried || !this.isFresh;
-    if (this.idleMs >= (isUrgent ? CHECKING_PROBE_MS : PROBE_MS)) this.ask();
+    if (this.idleMs >= (isUrgent ? ROUND_TRIP_MS : PROBE_MS)) this.ask();
   }
 
   /** The view shows the effects of all administrative commands that the proxy has passed on to this node. */
@@ -145,7 +127,7 @@ export class Probe implements LinkHandler {
     if (this.#awaited === "login") {
       this.#awaited = "view";
       if (!isError(frame)) return;
-      this.#owner.onLoginRefused?.(this.login as Uint8Array, lineOf(frame));
+      this.#owner.onLoginRefused(this.login as Uint8Array, lineOf(frame));
       this.login = undefined;
       return;
     }
@@ -169,7 +151,7 @@ export class Probe implements LinkHandler {
 
   #fail(reason: string): void {
     this.close(reason);
-    this.#owner.onFailure?.(this);
+    this.#owner.onFailure(this);
   }
 }
 

@@ -2,9 +2,8 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { assert, SESSION_IDLE_MS, type Slot } from "../../base/index.ts";
 import type { Topology } from "../../execution/commands/index.ts";
 import { sessionIdOfBase } from "../../execution/state-machine/index.ts";
+import { IDLE_MS } from "../timing.ts";
 
-/** An idle session is closed after this time, together with the reply that it still stores. */
-const IDLE_MS_MAX = 60_000;
 /** A shard that gets new slots trusts only sessions younger than half of SESSION_IDLE_MS for them, so older ones are replaced. */
 const AGE_MS_MAX = SESSION_IDLE_MS / 3;
 /** A session that cannot be closed expires by itself, so more than these need not be remembered. */
@@ -119,10 +118,10 @@ export class SessionPool {
     if (!session.hasStrayAttempt && this.#retired.length < RETIRED_MAX) this.#retired.push(session);
   }
 
-  /** Retires the sessions that have been idle for too long. An infinite time retires all idle ones. */
+  /** Retires the sessions that have been idle for too long, whose last replies are still stored. An infinite time retires all idle ones. */
   expire(nowMs: number): void {
     for (const [shard, idle] of this.#idle) {
-      const firstKept = idle.findIndex(({ returnedMs }) => nowMs - returnedMs < IDLE_MS_MAX);
+      const firstKept = idle.findIndex(({ returnedMs }) => nowMs - returnedMs < IDLE_MS);
       for (const session of idle.splice(0, firstKept < 0 ? idle.length : firstKept)) this.retire(session, this);
       if (idle.length === 0) this.#idle.delete(shard);
     }

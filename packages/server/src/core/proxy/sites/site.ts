@@ -4,9 +4,9 @@ import type { Network } from "../../env/index.ts";
 import { type NodeView, sortedAddresses } from "../../execution/commands/index.ts";
 import type { ProxyEnv, ProxySite } from "../options.ts";
 import { type Address, addressText } from "../wire/index.ts";
-import { type ChoiceOwner, NodeChoice, PATIENCE_MS } from "./node-choice.ts";
-import { type Peer, type PeerOwner, Peers } from "./peers.ts";
-import { Probe, type ProbeOwner } from "./probe.ts";
+import { type ChoiceOwner, NodeChoice } from "./node-choice.ts";
+import { type Peer, type PeerOwner, Rank } from "./peer.ts";
+import { Peers } from "./peers.ts";
 import { SessionPool } from "./session-pool.ts";
 import { SideRequest } from "./side-request.ts";
 
@@ -24,11 +24,12 @@ export interface SiteListener {
 }
 
 /** One cluster: its identity, its addresses, its state as a primary or standby, and the proxy's sessions there. */
-export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
+export class Site implements ChoiceOwner, PeerOwner {
   readonly name: "primary" | "standby";
   readonly network: Pick<Network, "dial">;
   readonly choice: NodeChoice = new NodeChoice(this);
   readonly peers: Peers = new Peers(this);
+  readonly balanced: Set<string> = new Set();
   sessions: SessionPool = new SessionPool();
   /** The seeds, and the nodes of the latest map. */
   addresses: ReadonlyMap<string, Address>;
@@ -49,7 +50,6 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
   #clientLogin: Uint8Array | undefined;
   #closer: SideRequest | undefined;
   #sinceCloseMs = 0;
-  #ageMs = 0;
 
   constructor(name: Site["name"], { seeds, network, credentials }: ProxySite, env: ProxyEnv, listener: SiteListener) {
     this.name = name;
@@ -83,30 +83,19 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
   /** A client's command may have changed users or settings. Call this before the client gets the reply. */
   onAdministration(): void {
     this.epoch += 1;
-    this.choice.current?.ask();
+    this.choice.current?.probe.ask();
   }
 
   /** The site's node answers, so `view` is recent. */
   get isReachable(): boolean {
-    const { current, silentMs } = this.choice;
-    return current !== undefined && current.failure === undefined && silentMs < PATIENCE_MS;
+    return (this.choice.current?.rank ?? Rank.unusable) > Rank.unusable;
   }
 
   /** Why no node serves, or undefined if one does. */
   get problem(): string | undefined {
-    const { isServing, current, candidates } = this.choice;
-    if (isServing) return undefined;
-    const probes = candidates.size > 0 || current === undefined ? [...candidates.values()] : [current];
-    const reasons = probes.slice(0, ADDRESSES_SHOWN_MAX).map((probe) => `${probe.name}: ${this.#problemOf(probe)}`);
+    if (this.choice.isServing) return undefined;
+    const reasons = this.peers.all.slice(0, ADDRESSES_SHOWN_MAX).map(({ name, problem }) => `${name}: ${problem}`);
     return `no node serves${reasons.length === 0 ? " yet" : ` (${reasons.join("; ")})`}`;
-  }
-
-  #problemOf({ failure, earlierFailure, view, silentMs }: Probe): string {
-    if (failure !== undefined) return failure;
-    if (view === undefined && earlierFailure !== undefined && silentMs < PATIENCE_MS) return earlierFailure;
-    if (view === undefined || silentMs >= PATIENCE_MS) return "it does not answer";
-    if (!this.accepts(view)) return `it belongs to the cluster ${view.clusterId}, and other addresses to another`;
-    return `it reports ${view.notServing.join(", ") || "an outdated map"}`;
   }
 
   get hasSessionsToClose(): boolean {
@@ -114,11 +103,10 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
   }
 
   tick(elapsedMs: number, silentMsMax: number): void {
-    this.#ageMs += elapsedMs;
+    this.peers.tick(elapsedMs);
     this.#identify();
     this.choice.tick(elapsedMs);
-    if (this.choice.silentMs > silentMsMax) this.choice.abandon();
-    this.peers.tick(elapsedMs);
+    if ((this.choice.current?.silentMs ?? 0) > silentMsMax) this.choice.abandon();
     this.#closer?.tick(elapsedMs);
     this.#sinceCloseMs += elapsedMs;
     if (this.#sinceCloseMs < CLOSE_INTERVAL_MS) return;
@@ -139,21 +127,15 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
   /** A client has authenticated with this AUTH command, so the proxy can use it too. */
   offerLogin(login: Uint8Array): void {
     this.#clientLogin = login;
-    if (this.knownVersion < 0 && this.choice.current?.login === undefined) this.choice.current?.ask(login);
+    if (this.knownVersion < 0 && this.choice.current?.probe.login === undefined) this.choice.current?.probe.ask(login);
   }
 
   close(): void {
-    this.choice.current?.close();
-    this.choice.endSearch();
     this.peers.close();
     this.#closer?.close();
   }
 
-  // --- For the probes and the choice of a node
-
-  openProbe(address: Address, earlierFailure?: string): Probe {
-    return new Probe(this.network, address, this, earlierFailure);
-  }
+  // --- For the peers and the choice of a node
 
   accepts({ clusterId }: NodeView): boolean {
     return clusterId === this.view?.clusterId;
@@ -163,10 +145,11 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
     return this.#env.random32();
   }
 
-  onView(probe: Probe, view: NodeView): void {
+  onView(peer: Peer, view: NodeView): void {
     this.#identify();
-    const isCurrent = probe === this.choice.current;
-    if (this.accepts(view)) {
+    const { probe } = peer;
+    const isCurrent = peer === this.choice.current;
+    if (this.accepts(view) && (isCurrent || this.peers.isSearching)) {
       // A recovery from a lost quorum can lower the map's version, so the node in use is believed while it serves.
       if (view.mapVersion >= (this.view?.mapVersion ?? 0) || (isCurrent && this.choice.isServing)) this.#adopt(view);
       if (isCurrent) this.#learnLeaders(view);
@@ -184,7 +167,9 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
     this.choice.review();
   }
 
-  onLoginRefused(login: Uint8Array, error: string): void {
+  onLoginRefused(peer: Peer, login: Uint8Array, error: string): void {
+    // Another node may only have outdated users.
+    if (peer !== (this.choice.current ?? peer)) return;
     if (login === this.#clientLogin) this.#clientLogin = undefined;
     if (login !== this.#ownLogin) return;
     this.#ownLogin = undefined;
@@ -192,30 +177,30 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
     this.#env.log("warn", message, { site: this.name, error });
   }
 
-  onChoice(previous: Probe | undefined, isGraceful: boolean): void {
+  onChoice(previous: Peer | undefined, isGraceful: boolean): void {
     const { current } = this.choice;
+    const view = current?.probe.view;
     const fields = { site: this.name, address: current?.name, previous: previous?.name };
     if (previous === undefined) this.#env.log("info", "the proxy has found a node", fields);
     else if (current === undefined) this.#env.log("error", "the proxy has no node", fields);
     else {
-      const change = current.name === previous.name ? "connected to its node again" : "moved to another node";
+      const change = current === previous ? "connected to its node again" : "moved to another node";
       this.#env.log("warn", `the proxy has ${change}`, { ...fields, why: this.#whyLeft(previous) });
     }
-    if (current?.view?.isSingleMaster === false && current.view.isMapCurrent) {
+    if (view?.isSingleMaster === false && view.isMapCurrent) {
       const message =
         "the node does not present itself as a single master, so some clients will refuse it or bypass the proxy; use the preset redis, or respPortMode: single with the default reportedRole";
       this.#log.log(this.#env.monotonicMs(), "warn", "mode", message, fields);
     }
-    if (current?.view !== undefined) this.#learnLeaders(current.view);
+    if (view !== undefined) this.#learnLeaders(view);
     this.#listener.onNodeChange(this, isGraceful);
     // The choice is made between two questions, and the first answer had no credentials.
-    if (this.knownVersion < 0) current?.ask();
+    if (this.knownVersion < 0) current?.probe.ask();
   }
 
-  #whyLeft({ view, silentMs, failure }: Probe): string {
-    if (silentMs >= PATIENCE_MS) return "it does not answer";
-    if (view !== undefined && view.notServing.length > 0) return `it reports ${view.notServing.join(", ")}`;
-    return failure as string;
+  #whyLeft(peer: Peer): string {
+    if (peer === this.choice.current) return "a connection to it was lost";
+    return peer.view === undefined ? peer.problem : "another node is in a better state";
   }
 
   #learnLeaders({ mapVersion, lanes }: NodeView): void {
@@ -241,15 +226,15 @@ export class Site implements ProbeOwner, ChoiceOwner, PeerOwner {
    */
   #identify(): void {
     if (this.view !== undefined && this.isReachable) return;
-    const probes = [...this.#seeds.keys()].map((name) => this.choice.candidates.get(name));
+    const seeds = [...this.#seeds.keys()].map((name) => this.peers.get(name));
+    const probes = seeds.map((peer) => peer?.probe);
     const views = probes.flatMap((probe) =>
       probe?.failure === undefined && probe?.view?.isMapCurrent ? probe.view : [],
     );
     const [view] = views;
     if (view === undefined || this.accepts(view) || views.some(({ clusterId }) => clusterId !== view.clusterId)) return;
     if (this.view === undefined) {
-      const isComplete = probes.every((probe) => probe?.view !== undefined || probe?.failure !== undefined);
-      if (!isComplete && this.#ageMs < PATIENCE_MS) return;
+      if (seeds.some((peer) => peer?.isPending !== false)) return;
       this.#adopt(view);
       // Without a login, the first choice would be among the seeds alone.
       if (view.needsPassword && this.#ownLogin) probes.find((probe) => probe?.view === view)?.ask(this.#ownLogin);

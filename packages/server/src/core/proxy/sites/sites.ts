@@ -1,14 +1,11 @@
 import { RateLimitedLog } from "../../base/index.ts";
 import type { ProxyCounts, ProxyEnv, ProxyOptions } from "../options.ts";
-import { addressText } from "../wire/index.ts";
-import { PATIENCE_MS } from "./node-choice.ts";
+import { PATIENCE_MS, RETRY_MS_MAX } from "../timing.ts";
 import { Overflow } from "./overflow.ts";
+import type { Peer } from "./peer.ts";
 import type { Probe } from "./probe.ts";
 import { Site, type SiteListener } from "./site.ts";
 import type { Target } from "./target.ts";
-
-/** A detour ends when the proxy's node has been healthy for this long. A leader without a quorum steps down sooner. */
-const DETOUR_MS = 2_000;
 
 /**
  * What a new target means for the clients' connections:
@@ -18,14 +15,12 @@ const DETOUR_MS = 2_000;
  */
 export type Change = "graceful" | "abrupt" | "dataLost";
 
-/** Returns the target for the probe's node, which is one of `known` if possible. */
-const targetOf = (
-  site: Site,
-  { address, name, view }: Probe,
-  known: readonly (Target | undefined)[],
-): Target | undefined =>
-  known.find((each) => each?.site === site && each.nodeId === view?.nodeId && addressText(each.address) === name) ??
-  (view && { site, address, nodeId: view.nodeId });
+/** Returns the target for the peer's node, which is one of `known` if possible. */
+function targetOf(site: Site, peer: Peer, known: readonly (Target | undefined)[]): Target | undefined {
+  const nodeId = peer.probe.view?.nodeId;
+  if (nodeId === undefined) return undefined;
+  return known.find((each) => each?.peer === peer && each.nodeId === nodeId) ?? { site, peer, nodeId };
+}
 
 const isWritable = (site: Site): boolean => site.isReachable && site.view?.isReadOnly === false;
 
@@ -56,6 +51,7 @@ export class Sites implements SiteListener {
   #switchingMs = 0;
   /** The node that has last been chosen for a hedged request. */
   #spare: Target | undefined;
+  /** For how long the proxy's node must still be healthy until the detour ends. A leader without a quorum steps down sooner. */
   #detourLeftMs = 0;
   /** The clients of a former detour have not been told yet. */
   #hasDetourEnded = false;
@@ -85,18 +81,17 @@ export class Sites implements SiteListener {
 
   /** Returns the probe of a client's home, unless that is on a detour or a former node. */
   probeOf(home: Target | undefined): Probe | undefined {
-    return home === this.target ? home?.site.choice.current : this.overflow.use(home)?.probe;
+    return home === this.target || this.overflow.use(home) !== undefined ? home?.peer.probe : undefined;
   }
 
   /** Returns another node of the same site that answers, like `NodeChoice.spare`. */
   alternativeTo(slow: Target, mayLackLeader: boolean): Target | undefined {
     const { target, detour } = this;
     if (target?.site !== slow.site) return undefined;
-    const { choice } = target.site;
-    if (slow !== target && choice.isHealthy) return target;
-    const probe = choice.spare(mayLackLeader);
-    if (probe === undefined || probe.view?.nodeId === slow.nodeId) return undefined;
-    this.#spare = targetOf(target.site, probe, [detour, this.#spare]);
+    if (slow !== target && target.peer.isHealthy) return target;
+    const peer = target.site.choice.spare(mayLackLeader);
+    if (peer === undefined || peer.view?.nodeId === slow.nodeId) return undefined;
+    this.#spare = targetOf(target.site, peer, [detour, this.#spare]);
     return this.#spare;
   }
 
@@ -104,10 +99,10 @@ export class Sites implements SiteListener {
     const { target, detour } = this;
     if (winner !== target && winner !== this.#spare) return;
     this.detour = winner === target ? undefined : winner;
-    this.#detourLeftMs = DETOUR_MS;
+    this.#detourLeftMs = RETRY_MS_MAX;
     this.#hasDetourEnded ||= detour !== undefined && detour !== this.detour;
     if (detour !== undefined || this.detour === undefined) return;
-    const fields = { address: addressText(winner.address), slow: target && addressText(target.address) };
+    const fields = { address: winner.peer.name, slow: target?.peer.name };
     this.#log.log(
       this.#env.monotonicMs(),
       "warn",
@@ -121,9 +116,9 @@ export class Sites implements SiteListener {
     const { detour } = this;
     if (detour !== undefined) {
       const { choice } = detour.site;
-      if (choice.isHealthy) this.#detourLeftMs -= elapsedMs;
-      if (this.#detourLeftMs <= 0 || choice.keepSpare(addressText(detour.address)) === undefined)
-        this.detour = undefined;
+      if (choice.current?.isHealthy === true) this.#detourLeftMs -= elapsedMs;
+      if (this.#detourLeftMs <= 0 || detour.peer.view === undefined) this.detour = undefined;
+      else choice.keepSpare(detour.peer);
     }
     if (!this.#hasDetourEnded && this.detour === detour) return;
     this.#hasDetourEnded = false;
@@ -197,9 +192,9 @@ export class Sites implements SiteListener {
 
   #retarget(change: Change): void {
     const { active: site } = this;
-    const probe = this.#mayServe ? site?.choice.current : undefined;
+    const peer = this.#mayServe ? site?.choice.current : undefined;
     // If the proxy moves to the node of its detour, the connections that are there stay.
-    this.#setTarget(site && probe && targetOf(site, probe, [this.detour]), change);
+    this.#setTarget(site && peer && targetOf(site, peer, [this.detour]), change);
   }
 
   #setTarget(target: Target | undefined, change: Change): void {
