@@ -5,7 +5,7 @@
  * Each client has one connection to a node, with its own credentials. Its small requests first try a shared connection
  * to their leader. Its writes are numbered in a session, and are repeated until the shard has returned their reply.
  *
- * The subfolders, from the lowest layer up:
+ * `timing.ts` has the times that all parts share. The subfolders, from the lowest layer up:
  * - `wire`: commands, replies, and the connections to nodes that carry them
  * - `sites`: which node and which cluster to use, and the pool of sessions
  * - `lanes`: the connections to the shards' leaders, which clients share

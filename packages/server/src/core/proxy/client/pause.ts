@@ -1,13 +1,9 @@
+import { REQUEST_MS_MAX } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
+import { PROBE_MS, PROXY_TICK_MS } from "../timing.ts";
 import { errorFrame, errorKindOf, type Frame } from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
-
-/** The delay between attempts doubles from the first to the longest. A change of the node ends it. */
-const DELAY_MS_FIRST = 20;
-const DELAY_MS_MAX = 250;
-/** The longest delay while a shard has no leader. The proxy cannot tell whether that is the request's shard. */
-const LEADERLESS_DELAY_MS_MAX = 10_000;
 
 /** The time during which one client's attempts keep failing. */
 export class Pause {
@@ -45,13 +41,11 @@ export class Pause {
     if (nowMs >= untilMs || nowMs - Math.min(this.#sinceMs, sites.downSinceMs) >= limits.pauseMsMax) return false;
     const { route: target } = sites;
     const dueMs = Math.min(untilMs, nowMs + this.#delayMs);
-    this.#delayMs = Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_FIRST, 2 * this.#delayMs));
+    // The delay doubles, up to the time in which the proxy gets a new view. A change of the node ends it.
+    this.#delayMs = Math.min(PROBE_MS, Math.max(PROXY_TICK_MS, 2 * this.#delayMs));
     // A client that may be gone is dropped during a pause, which needs a yield.
     while (this.#client.mayBeGone || (env.monotonicMs() < dueMs && sites.route === target)) yield this.wakeAtTick();
-    yield* this.#awaitLeader(
-      target,
-      Math.min(untilMs, nowMs + LEADERLESS_DELAY_MS_MAX, this.#sinceMs + limits.pauseMsMax),
-    );
+    yield* this.#awaitLeader(target, Math.min(untilMs, nowMs + REQUEST_MS_MAX, this.#sinceMs + limits.pauseMsMax));
     if (target !== undefined) counts.repeats += 1;
     return true;
   }
@@ -59,7 +53,7 @@ export class Pause {
   /**
    * A node holds a write for some seconds while its shard has no leader, and would run it even if the client had timed
    * out and sent it again. So the write waits here instead, where it is dropped with its client. So does a PUBLISH that
-   * could not be confirmed, because each attempt delivers it again.
+   * could not be confirmed, because each attempt delivers it again. The wait is limited, because the shard may be another.
    */
   *#awaitLeader(target: Target | undefined, untilMs: number): Task {
     const { env, sites } = this.#shared;

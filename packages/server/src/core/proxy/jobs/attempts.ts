@@ -147,6 +147,7 @@ export class Attempts {
     if (reply === undefined || kind === "INDETERMINATE") return this.#repeat(undefined);
     if (isRetryable(reply, false)) return this.#repeat(reply);
     if (kind === undefined) {
+      assert(this.#session === undefined, "a request has one session");
       this.#session = pool.add(lineOf(reply), base, this.#slot, this, shared.env.monotonicMs());
       this.#needsNewSession = false;
       site.sessionLogin = upstream.login;
@@ -162,8 +163,9 @@ export class Attempts {
     return upstream.isCurrent ? undefined : this.#repeat(undefined);
   }
 
-  /** Gives up the sequence numbers. No attempt may be in doubt. */
+  /** Gives up the sequence numbers. */
   sendUnnumbered(): void {
+    assert(!this.isInDoubt, "a request in doubt keeps its session");
     this.release();
     this.#protection = "neverRepeated";
   }
@@ -172,6 +174,8 @@ export class Attempts {
   send(to: Sink, bytes: Uint8Array, wordCount: number): void {
     const { upstream, shared } = this.#caller;
     const session = this.#session;
+    assert(!this.#isInFlight, "an attempt follows the end of the one before");
+    assert(this.isNumbered === (session !== undefined), "a request has a session if and only if it is numbered");
     this.#isInFlight = true;
     if (this.#protection !== "read") {
       this.#caller.mustFinish = true;

@@ -2,6 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { assert, latin1, latin1Bytes } from "../../base/index.ts";
 import { type CommandSpec, mayBeLong } from "../../execution/commands/index.ts";
 import type { Task } from "../client/index.ts";
+import { PATIENCE_MS } from "../timing.ts";
 import { bulkOf, Command, elementsOf, type Frame, isError, isNil, isRetryable } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
@@ -10,8 +11,6 @@ import { runParts } from "./round.ts";
 import { NO_SHARD, shardOf } from "./shards.ts";
 
 const NIL_BY_PROTOCOL = { 2: latin1Bytes("*-1\r\n"), 3: latin1Bytes("_\r\n") } as const;
-/** A wait that has lasted this long was not refused, so a failure after it begins a new pause. */
-const HEALTHY_WAIT_MS = 1_000;
 
 /**
  * A blocking command, such as BRPOP. It alternates between a numbered attempt, which does not block, and SHERD.AWAIT,
@@ -103,8 +102,8 @@ class BlockingJob {
     const [reply] = (yield* upstream.exchange(1)).replies;
     caller.isBlocked = false;
     if (reply === undefined || isRetryable(reply, shared.sites.hasStandby)) {
-      // The connection has worked during the wait, which may have been long.
-      if (reply === undefined && shared.env.monotonicMs() - sentMs > HEALTHY_WAIT_MS) upstream.pause.end();
+      // A wait that has lasted was not refused, so a failure after it begins a new pause.
+      if (reply === undefined && shared.env.monotonicMs() - sentMs > PATIENCE_MS) upstream.pause.end();
       return caller.ending !== undefined || (yield* upstream.retry(reply)) ? undefined : upstream.pause.expire();
     }
     upstream.pause.end();

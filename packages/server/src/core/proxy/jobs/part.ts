@@ -1,5 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { concatBytes, coverageProbe, latin1Bytes } from "../../base/index.ts";
+import { assert, concatBytes, coverageProbe, latin1Bytes } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
 import type { Exchange } from "../client/index.ts";
 import type { LaneRequest } from "../lanes/index.ts";
@@ -187,6 +187,7 @@ export class Part {
   }
 
   #nextRequest(): void {
+    assert(!this.isDone, "a request has one result");
     this.release();
     this.#units = [];
     this.isForOrder = false;

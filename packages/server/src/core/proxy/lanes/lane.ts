@@ -142,10 +142,9 @@ export class Lane implements LinkHandler {
     }
   }
 
-  #isDead({ ms, isPastDeadline }: Silence): boolean {
-    if (this.greeted === undefined) return ms >= PATIENCE_MS;
-    const { leader } = this;
-    return isPastDeadline || (this.isStalled && leader.view === undefined && !this.#site.peers.isBusy(leader));
+  #isDead(silence: Silence): boolean {
+    if (this.greeted === undefined) return silence.ms >= PATIENCE_MS;
+    return silence.isPastDeadline || (this.isStalled && this.leader.view === undefined && !silence.isNodeBusy);
   }
 
   close(): void {

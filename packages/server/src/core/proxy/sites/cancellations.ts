@@ -1,5 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from "../../base/index.ts";
+import { assert, coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from "../../base/index.ts";
 import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv } from "../options.ts";
 import { HEDGE_AFTER_MS, RETRY_MS } from "../timing.ts";
@@ -78,8 +78,9 @@ export class Cancellations {
     return this.size >= PENDING_MAX;
   }
 
-  /** The cancellation must own its session. `login` is the AUTH command of the write's client. */
+  /** `login` is the AUTH command of the write's client. */
   add(write: Cancellation, login: Uint8Array | undefined): void {
+    assert(write.session.owner === write, "a cancellation owns its session");
     const shard = write.session.pool.shardOf(write.slot);
     const queue = this.#queues.get(shard) ?? {
       steps: new Map(),

@@ -1,3 +1,4 @@
+import { REQUEST_MS_MAX } from "../../base/index.ts";
 import { type ConnectionState, WAITS_FOR_NODE } from "../../execution/commands/index.ts";
 import { HEDGE_AFTER_MS, KEEPALIVE_MS, PATIENCE_MS, PROBE_MS, RETRY_MS_MAX, SLOW_MS } from "../timing.ts";
 import type { Peer } from "./peer.ts";
@@ -40,6 +41,14 @@ export class Silence implements ConnectionCheck {
     return this.#isWorking && this.#node.isResponsive && this.#node.sinceOvertakenMs >= RETRY_MS_MAX;
   }
 
+  /**
+   * The node cannot answer during a long command, so its peers speak for it. That excuse ends, because they also report
+   * a node that runs one such command after the other, and that only the proxy cannot reach.
+   */
+  get isNodeBusy(): boolean {
+    return this.#node.silentMs < REQUEST_MS_MAX && this.#peers.isBusy(this.#node);
+  }
+
   get isLost(): boolean {
     return this.#idleAnswers >= this.#idleAnswersMax;
   }
@@ -58,8 +67,7 @@ export class Silence implements ConnectionCheck {
     // A node that completes slow requests is overloaded, and hedges would add to that.
     if (this.ms < SLOW_MS || node.sinceSlowReplyMs < (this.#isWorking ? PATIENCE_MS : HEDGE_AFTER_MS)) return false;
     if (!isCostly || this.#idleAnswers > 0) return true;
-    // A node cannot answer during a long command, so its peers speak for it.
-    return !(this.isInProgress && node.isHealthy) && !this.#peers.isBusy(node);
+    return !(this.isInProgress && node.isHealthy) && !this.isNodeBusy;
   }
 
   /** `connection` is undefined during the handshake. */
