@@ -49,12 +49,14 @@ const SHARED_FLAGS =
     " ",
   );
 
+/** A command that takes one of these flags also takes those in its list, so its section need not name them. */
+const IMPLIED_FLAGS = { "--url": ["--user", "--password"], "--tls": ["--ca", "--cert", "--key", "--no-tls"] };
+
 const code = (text) => `\`${text}\``;
 const pathOf = (command) => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name());
 const linkTo = (command) => `[${command.name()}](#${pathOf(command).replaceAll(" ", "-")})`;
 const below = (parent) => parent.commands.flatMap((command) => [command, ...below(command)]);
 const optionsOf = (command) => command.options.filter(({ hidden }) => !hidden);
-const unique = (items) => [...new Set(items)];
 
 /** Turns a text of the help into Markdown. Its code spans stay, and flags and variables become code. */
 const prose = (text) =>
@@ -86,15 +88,26 @@ function sharedOptions(help, options) {
   return { list, has: (option) => connection.includes(option) || texts.includes(textOf(option)) };
 }
 
-function variableRows(help, options) {
-  const flags = new Map();
+function withoutImplied(flags) {
+  const implied = flags.flatMap((flag) => IMPLIED_FLAGS[flag] ?? []);
+  const missing = implied.find((flag) => !flags.includes(flag));
+  if (missing !== undefined) throw new Error(`a command with ${flags.join(" ")} lacks ${missing}; see IMPLIED_FLAGS`);
+  return flags.filter((flag) => !implied.includes(flag));
+}
+
+/** Returns a row for each option that no earlier command has with the same text, and one that links to each such command. */
+function ownOptionRows(help, command, options, firstCommands) {
+  const rows = [];
+  const repeated = new Map();
   for (const option of options) {
-    for (const variable of help.optionDescription(option).match(/SHERD_[A-Z_]+/g) ?? [])
-      flags.set(variable, [...(flags.get(variable) ?? []), code(option.long)]);
+    const row = optionRow(help, option);
+    const first = firstCommands.get(row.join());
+    if (first === undefined) {
+      firstCommands.set(row.join(), command);
+      rows.push(row);
+    } else repeated.set(first, [...(repeated.get(first) ?? []), code(option.long)]);
   }
-  return [...flags.keys()]
-    .sort((a, b) => a.localeCompare(b, "en"))
-    .map((variable) => [code(variable), unique(flags.get(variable)).join(", ")]);
+  return [...rows, ...[...repeated].map(([first, flags]) => [flags.join(", "), `as for ${linkTo(first)}`])];
 }
 
 function taskTable(help, parent) {
@@ -113,18 +126,20 @@ function examplesOf(command) {
   return blocks;
 }
 
-function commandSection(help, command, shared, isSetting) {
+function commandSection(help, command, shared, isSetting, firstCommands) {
   const options = optionsOf(command);
   const description = command.description().replace(/^./, (letter) => letter.toUpperCase());
+  const usage = help.commandUsage(command);
   const negative = NEGATIVE_RESULTS[pathOf(command).replace("sherd ", "")];
-  const sharedFlags = options.filter((option) => shared.has(option)).map(({ long }) => long);
+  const sharedFlags = withoutImplied(options.filter((option) => shared.has(option)).map(({ long }) => long));
+  const own = options.filter((option) => !shared.has(option) && !isSetting(option));
   const rows = [
     ...help.visibleArguments(command).map((one) => [code(one.name()), prose(help.argumentDescription(one))]),
-    ...options.filter((option) => !shared.has(option) && !isSetting(option)).map((option) => optionRow(help, option)),
+    ...ownOptionRows(help, command, own, firstCommands),
   ];
   return [
     `${command.parent.parent ? "###" : "##"} ${pathOf(command)}`,
-    `    ${help.commandUsage(command)}`,
+    ...(usage === `${pathOf(command)} [options]` ? [] : [`    ${usage}`]),
     `${prose(description)}.${negative === undefined ? "" : ` The exit code is 1 if ${negative}.`}`,
     ...table(
       ["argument or option", "description"],
@@ -144,11 +159,17 @@ export function cliSections(program, settingGroups) {
   const isSetting = ({ helpGroupHeading }) => settingGroups.some((group) => helpGroupHeading === `${group}:`);
   const options = commands.flatMap(optionsOf).filter((option) => !isSetting(option));
   const shared = sharedOptions(help, options);
+  const firstCommands = new Map();
   return [
-    "Every command prints its part of this page with `--help`. `sherd --version` prints the version.",
+    "Every command prints its part of this page with `--help`. The [settings of servers](configuration.md) and [object storage](object-storage.md) have further variables.",
     ...taskTable(help, program),
     "## Shared options",
-    "Each command below lists which of these it takes.",
+    [
+      "Each command below lists which of these it takes.",
+      ...Object.entries(IMPLIED_FLAGS).map(
+        ([flag, others]) => `With ${code(flag)}, it also takes ${code(others.join(" "))}.`,
+      ),
+    ].join(" "),
     ...table(
       ["option", "description"],
       shared.list.map((option) => optionRow(help, option)),
@@ -157,11 +178,8 @@ export function cliSections(program, settingGroups) {
       "Progress, questions and errors go to the standard error. The exit code stays the same.\n" +
       "The [reports of `cluster` and `machine`](../formats/reports.md) have their own page.",
     NAMING_A_CLUSTER,
-    "## Variables",
-    "An option overrides its variable. The [settings of servers](configuration.md) and [object storage](object-storage.md) have further variables.",
-    ...table(["variable", "option"], variableRows(help, options)),
     "## Exit codes",
     ...table(["exit code", "meaning"], EXIT_CODES),
-    ...commands.flatMap((command) => commandSection(help, command, shared, isSetting)),
+    ...commands.flatMap((command) => commandSection(help, command, shared, isSetting, firstCommands)),
   ];
 }

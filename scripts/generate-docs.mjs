@@ -25,10 +25,28 @@ const REPLY_NAMES = {
   bigNumber: "big number",
 };
 
-function commandRow({ syntax, summary, replies, complexity = "", flags, since }) {
-  const replyNames = new Set(replies.map((type) => REPLY_NAMES[type] ?? type));
-  const columns = [`\`${syntax}\``, summary, [...replyNames].join(", "), complexity, flags.join(", "), since];
-  return `| ${columns.map(cell).join(" | ")} |`;
+/** The flags that the manual refers to, or that decide where a command may be used. */
+const SHOWN_FLAGS = ["write", "readonly", "denyoom", "fast", "blocking", "admin", "noscript"];
+
+const COMMAND_COLUMNS = {
+  Command: ({ syntax }) => `\`${syntax}\``,
+  Description: ({ summary }) => summary,
+  Reply: ({ family, replies }) =>
+    family === "scripting" && replies.includes("bigNumber")
+      ? "any"
+      : [...new Set(replies.map((type) => REPLY_NAMES[type] ?? type))].join(", "),
+  Complexity: ({ complexity = "" }) => complexity,
+  Flags: ({ flags }) => flags.filter((flag) => SHOWN_FLAGS.includes(flag)).join(", "),
+};
+
+/** Returns the lines of a table of commands, without the columns that would be empty. */
+function commandTable(specs) {
+  const columns = Object.entries(COMMAND_COLUMNS).filter(([, textOf]) => specs.some((spec) => textOf(spec) !== ""));
+  return [
+    tableRow(columns.map(([heading]) => heading)),
+    `|${"---|".repeat(columns.length)}`,
+    ...specs.map((spec) => tableRow(columns.map(([, textOf]) => textOf(spec)))),
+  ];
 }
 
 /** docs/use/commands.md */
@@ -39,33 +57,23 @@ export function commandsPage(commands, families) {
     GENERATED,
     "",
     "Command names, replies and error texts are the same as in Redis, apart from the documented [differences](../guide/differences.md).",
-    "The pages on [clients](clients.md) and [frameworks](frameworks.md) show which libraries and tools work with them.",
     "",
     "In the syntax, `[x]` is optional, `<x | y>` is a required choice, and `...` repeats what precedes it. *Reply* lists the",
     "RESP3 types that a command returns when it succeeds. *Reply* and *Complexity* are given only for commands that take keys.",
-    "*Flags* are those that Redis' `COMMAND INFO` reports. *Since* is the Redis or Valkey version that introduced the command;",
-    "it is empty for sherd's own commands.",
+    "`COMMAND INFO` reports further flags, and `COMMAND DOCS` the Redis or Valkey version that introduced a command.",
+    "The subcommand `HELP` is not listed.",
     "",
-    "On the [RESP port](../guide/concepts.md#ports), a command may use any keys. On the cluster port, its keys must be in one",
+    "On the [RESP port](../guide/concepts.md#ports), a command may use [any keys](../guide/guarantees.md#atomicity). On the cluster port, its keys must be in one",
     "hash slot, and commands such as `SCAN` and `DBSIZE` cover only [the node's part](command-differences.md#commands-on-the-whole-keyspace).",
     "",
     "With [`respPortMode: single`](clients.md#the-mode-of-the-resp-port), the commands on this node's subscribers and connections cover all nodes.",
-    "",
-    "A command with several keys is atomic on both ports. However, `MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH` are",
-    "atomic across shards only while [`atomic-multi-key-commands`](../guide/guarantees.md#atomicity) is on, as it is in a",
-    "new cluster.",
   ];
   for (const [family, { heading }] of Object.entries(families)) {
-    lines.push(
-      "",
-      `## ${heading}`,
-      "",
-      "| Command | Description | Reply | Complexity | Flags | Since |",
-      "|---|---|---|---|---|---|",
-    );
-    for (const spec of commands.filter((one) => one.family === family)) {
-      lines.push(...[spec, ...(spec.subcommands ?? [])].map(commandRow));
-    }
+    const specs = commands
+      .filter((spec) => spec.family === family)
+      .flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
+      .filter(({ name }) => !name.endsWith("|help"));
+    lines.push("", `## ${heading}`, "", ...commandTable(specs));
   }
   return `${lines.join("\n")}\n`;
 }
@@ -78,15 +86,21 @@ export function opcodesPage(commands) {
     GENERATED,
     "",
     "An opcode identifies a command in [log entries](entry.md) and in [messages](messages.md) between nodes. It is never changed",
-    "or reused. *Level* is the lowest format level at which the command may appear. Clients cannot send internal commands.",
-    "All `OBJECT` subcommands share one opcode. Opcodes from 0xff00 on are the replica's own operations and are not listed here.",
-    "",
-    "| Opcode | Command | Level | Kind |",
-    "|---|---|---|---|",
+    "or reused. Each is listed under the lowest format level at which it may appear. All `OBJECT` subcommands share one opcode.",
+    `The highest is ${Math.max(...commands.map(({ opcode }) => opcode))}, apart from the [replica's own operations](entry.md#internal-commands), which begin at 0xff00.`,
   ];
-  for (const { opcode, name, level, flags, family } of commands) {
-    const kind = `${family === "internal" ? "internal " : ""}${flags.includes("write") ? "write" : "read"}`;
-    lines.push(`| ${opcode} | ${name.toUpperCase().replace("|", " ")} | ${level} | ${kind} |`);
+  const itemOf = ({ opcode, name }) => `${opcode} ${name.toUpperCase().replace("|", " ")}`;
+  const kindOf = ({ family, flags }) => {
+    if (family !== "internal") return "Commands of clients";
+    return flags.includes("write") ? "Internal writes" : "Internal reads";
+  };
+  for (const level of [...new Set(commands.map((spec) => spec.level))].sort((a, b) => a - b)) {
+    lines.push("", `## Level ${level}`, "");
+    const specs = commands.filter((spec) => spec.level === level);
+    for (const kind of [...new Set(specs.map(kindOf))].sort()) {
+      const items = specs.filter((spec) => kindOf(spec) === kind).map(itemOf);
+      lines.push(`- **${kind}:** ${items.join(", ")}`);
+    }
   }
   return `${lines.join("\n")}\n`;
 }
@@ -211,13 +225,8 @@ const CONFIGURATION_INTRODUCTION = [
   "",
   "## Startup settings",
   "",
-  "Three commands have such settings:",
-  "",
-  "- `sherd node` runs one node.",
-  "- `sherd start` runs a whole cluster on one host.",
-  "- `sherd machine` runs the [host agent](machines.md), which keeps the nodes of one host running.",
-  "",
-  "They take their settings from flags, environment variables and a configuration file. A flag overrides",
+  "`sherd node`, `sherd start` and the [host agent](machines.md), `sherd machine`,",
+  "take their settings from flags, environment variables and a configuration file. A flag overrides",
   "a variable, a variable overrides the file, and the file overrides the default. `sherd config [node|start|machine]` accepts the",
   "same flags and prints the effective settings with their sources (as JSON with `--json`). It does not print secrets.",
   "",
@@ -236,11 +245,9 @@ const CONFIGURATION_INTRODUCTION = [
   "The file must be UTF-8 or UTF-16, with any line endings. A path that starts with `~/` is in the home directory. A numeric",
   "password needs no quotes. Put a password with special YAML characters in single quotes.",
   "",
-  "- A misspelled name or an invalid value is an error, which gives the file, line and column and suggests the closest name.",
   "- Values are taken literally. One that seems to contain a variable, such as `$PASSWORD`, causes a warning.",
   "- An empty variable counts as unset.",
-  "- An unknown variable that starts with `SHERD_` is ignored with a warning. `sherd node` writes the warning to its log, and",
-  "  the other commands print it.",
+  "- A misspelled name is an error, but an unknown variable that starts with `SHERD_` only causes a warning.",
   "- Kubernetes sets environment variables for each service, named after the service. They cause no warning, but they can",
   "  collide with settings: a service named `sherd-resp` would set `SHERD_RESP_PORT`. So avoid service names that start with",
   "  `sherd-`, or set `enableServiceLinks: false`.",
@@ -320,7 +327,8 @@ export function configurationPage(settings, core) {
     for (const name of names) {
       const setting = SETTINGS[name];
       const help = settingDescription(setting);
-      const columns = [[name, flagName(name), variableName(name)].map(code).join(", "), setting.commands.join(", ")];
+      const columns = [[name, flagName(name), variableName(name)].map(code).join(", ")];
+      columns.push(setting.commands.length === 3 ? "all" : setting.commands.join(", "));
       columns.push(
         valuesOf(setting),
         defaultsOf(name, setting, defaultText),
