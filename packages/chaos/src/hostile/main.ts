@@ -45,26 +45,15 @@ process.exitCode = result.failures.length + refused.length === 0 ? 0 : 1;
 
 function table({ baseline, rows, acknowledged }: HostileResult): string {
   const line = (cells: readonly (string | number)[]): string => `| ${cells.join(" | ")} |\n`;
-  const body = [baseline, ...rows].map(({ name, what, tried, outcomes, p50Ms, p99Ms, maxMs, peakMib, stealPercent }) =>
-    line([
-      `**${name}**: ${what}`,
-      tried.toLocaleString("en"),
-      Object.entries(outcomes)
-        .map(([outcome, count]) => `${count.toLocaleString("en")} ${outcome.replaceAll("|", "\\|")}`)
-        .join("; "),
-      p50Ms,
-      p99Ms,
-      maxMs,
-      peakMib,
-      stealPercent,
-    ]),
+  const body = [baseline, ...rows].map(({ name, what, tried, p50Ms, p99Ms, maxMs, peakMib, stealPercent }) =>
+    line([`**${name}**: ${what}`, tried.toLocaleString("en"), p50Ms, p99Ms, maxMs, peakMib, stealPercent]),
   );
   return (
     `Seed ${seed}, scale ${scale}, ${memoryMib} MiB per node, Node ${process.versions.node}, ` +
     `${cpus().length} processors, ${Math.round(totalmem() / GIB)} GiB, attackers on the same machine. ` +
     `${acknowledged.toLocaleString("en")} writes of bystanders were acknowledged; none was lost after kill -9 of all nodes.\n\n` +
-    line(["attack", "attempts", "outcomes", "bystanders' p50, ms", "p99", "max", "peak RSS, MiB", "CPU steal, %"]) +
-    line(["---", "--:", "---", "--:", "--:", "--:", "--:", "--:"]) +
+    line(["attack", "attempts", "bystanders' p50, ms", "p99", "max", "peak RSS, MiB", "CPU steal, %"]) +
+    line(["---", "--:", "--:", "--:", "--:", "--:", "--:"]) +
     body.join("")
   );
 }
