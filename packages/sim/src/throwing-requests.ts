@@ -28,14 +28,17 @@ function fail(): never {
   throw new PlantedException("planted mistake");
 }
 
-/** None of these reads is ever logged. An exception in a logged read stops its shard, as it does in a write. */
+/** An exception in a logged read stops its shard, as it does in a write (`logged-reads.slow.test.ts`). */
+const NEVER_LOGGED = { describesReplica: true } as const;
+
 const MISTAKES: Readonly<Record<string, Partial<CommandSpec>>> = {
   getrange: { check: fail },
   sintercard: { keysIn: fail },
   setrange: { cost: { growth: fail } },
   // The reply throws when it is used.
-  expiretime: { run: () => Object.defineProperty({ type: "bulk" }, "bytes", { get: fail }) as Reply },
+  expiretime: { ...NEVER_LOGGED, run: () => Object.defineProperty({ type: "bulk" }, "bytes", { get: fail }) as Reply },
   bitcount: {
+    ...NEVER_LOGGED,
     run(context, slot, [key]) {
       const row = context.get(slot, key as Uint8Array);
       // On the coordinator, the cached row is left half changed.
@@ -47,7 +50,7 @@ const MISTAKES: Readonly<Record<string, Partial<CommandSpec>>> = {
 
 /** Returns the number of operations. */
 export function playThrowingRequests(world: World, options: DriverOptions): number {
-  const originals = Object.entries(MISTAKES).map(([name, mistake]) => {
+  const originals = Object.entries({ ...MISTAKES, eval_ro: NEVER_LOGGED }).map(([name, mistake]) => {
     const spec = commandByName(latin1Bytes(name)) as CommandSpec;
     const original = { ...spec };
     Object.assign(spec, mistake);

@@ -1,4 +1,5 @@
-import { isLoggedRead, NIL, observing } from "sherd/core/execution/commands";
+import { isLoggedRead, LOGGED_READ_WORK_BYTES_MAX, NIL, observing } from "sherd/core/execution/commands";
+import { NO_PIPELINE } from "sherd/core/execution/state-machine";
 import type { Node, Request } from "sherd/core/node";
 import { LocalReads } from "sherd/core/replication/routing";
 import { InFlightRequest, SEVERAL_SHARDS, ShardOrder } from "sherd/core/service/connection";
@@ -56,6 +57,29 @@ function runOnlyByLeader(): Sabotage {
     },
   };
 }
+
+/** The replica of every other node has cold pages, as a follower has that serves no reads. */
+function limitDependsOnCache(): Sabotage {
+  return {
+    commands: (commandOf, _wallMs, at) => (opcode) => {
+      const spec = commandOf(opcode);
+      const run = spec?.run;
+      if (spec === undefined || run === undefined || !isLoggedRead(spec) || spec.duration === "lookup") return spec;
+      const missBytes = /[13579]$/.test(at.process.name) ? LOGGED_READ_WORK_BYTES_MAX / 2 : 0;
+      return { ...spec, run: (context, slot, args) => (context.charge(missBytes) ? run(context, slot, args) : NIL) };
+    },
+  };
+}
+
+const joinedWritesWithoutId: Sabotage = {
+  node: (node) =>
+    replaceMethods(node, {
+      coordinate(request, reason) {
+        if (request instanceof InFlightRequest && request.isWrite) request.pipelineId = NO_PIPELINE;
+        node.coordinate(request, reason);
+      },
+    }),
+};
 
 /** The reads of one shard are all delayed alike, as by a slow disk, so they stay in order among themselves. */
 const atomicReadDoesNotWait: Sabotage = {
@@ -123,6 +147,20 @@ export const pipelineBugs: readonly Bug[] = [
     name: "logged-read-overtaken",
     what: "a connection leaves the log's path when its writes have completed, although logged reads are in flight",
     make: () => uncounted(({ isLogged, isWrite }) => isLogged && !isWrite),
+    ...PIPELINES,
+    breaks: "strict serializability",
+  },
+  {
+    name: "read-limit-depends-on-cache",
+    what: "replicas with a cold cache charge more for a logged read, so only they escalate its pipeline",
+    make: limitDependsOnCache,
+    ...PIPELINES,
+    breaks: "replicas apply entries identically",
+  },
+  {
+    name: "costly-read-overtaken-at-coordinator",
+    what: "the writes behind a joined read have no pipeline id, so they run although that read has to be repeated",
+    make: () => joinedWritesWithoutId,
     ...PIPELINES,
     breaks: "strict serializability",
   },

@@ -1,6 +1,7 @@
 import type { NodeId } from "sherd/core/base";
 import { MessageReceiver, Publisher, ShardSender } from "sherd/core/node";
 import { MessageTag } from "sherd/core/replication/messages";
+import { DeferredCommands } from "sherd/core/service/connection";
 import { DeliveryBacklog } from "sherd/core/service/pubsub";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -39,6 +40,19 @@ export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
     what: "a PUBLISH that a node has not confirmed is acknowledged without a publish record",
     make: () => patched(Publisher, () => ({ record: (_, done) => done(true) })),
     timing: lastMessagesLost,
+    breaks: MISSES_NOTHING,
+  },
+  {
+    name: "script-overtakes-publish",
+    what: "a script starts although an earlier PUBLISH of its connection still waits for the writes before it",
+    make: () => ({
+      patch() {
+        const { prototype } = DeferredCommands;
+        const original = Object.getOwnPropertyDescriptor(prototype, "hasMessages") as PropertyDescriptor;
+        Object.defineProperty(prototype, "hasMessages", { ...original, get: () => false });
+        return () => void Object.defineProperty(prototype, "hasMessages", original);
+      },
+    }),
     breaks: MISSES_NOTHING,
   },
   {

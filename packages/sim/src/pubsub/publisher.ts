@@ -92,14 +92,13 @@ export class Publisher {
     this.#onReply(undefined);
   }
 
-  /** `done` gets the last reply, or nothing if the connection has ended. */
-  #send(commands: readonly Command[], done: (reply: Reply | undefined) => void): void {
-    let left = commands.length;
+  /** `done` gets the last reply, or nothing if the connection has ended, and then all replies that have arrived. */
+  #send(commands: readonly Command[], done: (reply: Reply | undefined, all: readonly Reply[]) => void): void {
+    const all: Reply[] = [];
     this.#onReply = (reply) => {
-      left -= 1;
-      if (reply !== undefined && left > 0) return;
+      if (reply !== undefined && all.push(reply) < commands.length) return;
       this.#onReply = () => {};
-      done(reply);
+      done(reply, all);
     };
     this.#connection?.send(concatBytes(commands.map((command) => encode(command))));
   }
@@ -110,10 +109,29 @@ export class Publisher {
       this.#sequence += 1;
       return this.#attempt(this.#onShards(["sherd.once", this.#session, `${this.#sequence}`, `${this.#sequence}`]), 1);
     }
+    if (!this.#usesProxy && this.#random.chance(0.25)) return this.#sendAmongWrites();
     const publication = this.#random.chance(0.4) ? this.#withoutKeys() : this.#onShards([]);
     if (this.#usesProxy) for (const message of publication.repeated) message.copiesMax = Number.POSITIVE_INFINITY;
     this.#send(publication.commands, (reply) => {
       acknowledge(publication, reply);
+      this.start();
+    });
+  }
+
+  /** Sends a pipeline of a write, a PUBLISH, and a script whose message must not overtake that one. */
+  #sendAmongWrites(): void {
+    const first = this.#message(true);
+    const second = { ...this.#message(false), after: first };
+    this.#ledger.messages.set(second.text, second);
+    const key = this.#random.pick(KEYS);
+    const commands: Command[] = [
+      ["del", key],
+      ["publish", CHANNEL, first.text],
+      ["eval", SCRIPT, "1", key, "publish", second.text],
+    ];
+    this.#send(commands, (_, replies) => {
+      for (const [at, message] of [first, second].entries())
+        acknowledge({ commands, messages: [message], repeated: [] }, replies[at + 1]);
       this.start();
     });
   }

@@ -1,4 +1,5 @@
 import { checkSerializable, type ListStep, type ListTransaction } from "../checkers/index.ts";
+import type { Argv } from "../checkers/model/index.ts";
 import type { Random } from "../world/index.ts";
 import { type Program, type Result, send, type WorkloadOptions } from "./exchange.ts";
 import { end } from "./list-append.ts";
@@ -9,7 +10,7 @@ const TAGS = 4;
 const APPENDS_MAX = 48;
 const PIPELINE_MAX = 24;
 
-type Kind = "get" | "append" | "mget" | "any";
+type Kind = "get" | "read" | "append" | "mget" | "any";
 
 /** Each pipeline draws its requests from one of these lists. */
 const MIXES: readonly (readonly Kind[])[] = [
@@ -19,6 +20,21 @@ const MIXES: readonly (readonly Kind[])[] = [
   ["mget"],
   ["get", "append", "mget"],
   ["get", "get", "get", "append", "append", "append", "mget", "any"],
+  ["read", "append"],
+  ["read", "read", "mget"],
+  ["get", "read", "read", "append", "append", "append", "any"],
+];
+
+/**
+ * Reads that are no lookups. The longest common subsequence of a string and itself is that string, and exceeds the work of
+ * a logged read from 37 elements on.
+ */
+const READS: readonly ((key: string) => Argv)[] = [
+  (key) => ["getrange", key, "0", "-1"],
+  (key) => ["lcs", key, key],
+  (key) => ["lcs", key, key],
+  (key) => ["eval_ro", "return redis.call('get', KEYS[1])", "1", key],
+  (key) => ["eval_ro", "return redis.call('lcs', KEYS[1], KEYS[1])", "1", key],
 ];
 
 const tagOf = ({ key }: ListStep): string => key.slice(0, key.indexOf("}"));
@@ -79,7 +95,8 @@ export class Pipelines {
       return [steps, drawRequest(random, steps)];
     }
     const step = this.#drawStep(kind === "append", random);
-    return [[step], { how: "command", request: [commandOf(step)], repliesOf: (reply) => [reply] }];
+    const command = kind === "read" ? random.pick(READS)(step.key) : commandOf(step);
+    return [[step], { how: "command", request: [command], repliesOf: (reply) => [reply] }];
   }
 
   #drawStep(isAppend: boolean, random: Random): ListStep {

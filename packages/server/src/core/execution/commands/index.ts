@@ -147,8 +147,10 @@ export {
   CONFLICT,
   conflictAt,
   isConflict,
+  isReadOverLimits,
   NEEDS_COORDINATOR,
   needsCoordinator,
+  READ_OVER_LIMITS,
 } from "./machinery/replies/coordination.ts";
 export {
   crossShard,

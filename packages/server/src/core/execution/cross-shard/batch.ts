@@ -11,6 +11,7 @@ import {
 import type { Env } from "../../env/index.ts";
 import {
   ABORTED,
+  CONFLICT,
   type CommandSpec,
   type ErrorReply,
   err,
@@ -18,6 +19,7 @@ import {
   isExec,
   isKnownToAddData,
   isLoggedRead,
+  isReadOverLimits,
   isWrite,
   READ_ONLY,
   RETHROW,
@@ -29,12 +31,19 @@ import {
   suspensionSteps,
 } from "../commands/index.ts";
 import { ScriptClock, type ScriptDependencies, type ScriptEffect, ShardScripts } from "../scripting/index.ts";
-import { type CommandLimits, NO_WRITER } from "../state-machine/index.ts";
+import {
+  boundedReadLimitsOf,
+  type CommandLimits,
+  NO_PIPELINE,
+  NO_WRITER,
+  runBoundedRead,
+} from "../state-machine/index.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
 import { BatchScripts, type ScriptTextCache } from "./batch-scripts.ts";
 import { BatchSubscribers } from "./batch-subscribers.ts";
+import { type EscalatedPipelines, endsPipeline, isBoundedRead } from "./escalated-pipelines.ts";
 import type { RemoteRowCache } from "./remote-row-cache.ts";
 import { type BatchRequest, type RequestResult, RunningRequest, type Shards } from "./types.ts";
 import { UndoLog } from "./undo-log.ts";
@@ -95,6 +104,7 @@ export interface BatchDependencies {
   currentLevel(): Level;
   readonly dataSize?: { readonly isFull: boolean } | undefined;
   readonly limits: CommandLimits;
+  readonly escalatedPipelines: EscalatedPipelines;
   readonly scripts: ScriptDependencies;
   readonly valueIds: { next: number };
   /** The state of the coordinator's group. It must have the commit records of all earlier batches. */
@@ -151,6 +161,8 @@ export class CrossShardBatch {
   readonly #staleRunCounts: number[] = [];
   /** The requests that have used a stale row in the last pass. */
   readonly #usedStaleRow: Set<number> = new Set();
+  /** The index at which each pipeline has been escalated in this batch. */
+  readonly #pipelineEnds: Map<number, number> = new Map();
   #replyBytes = 0;
   #scriptMissesMax = SCRIPT_MISSES_MAX;
 
@@ -237,7 +249,9 @@ export class CrossShardBatch {
       this.#running.mayGuess = (this.#wrongGuessCounts[index] ?? 0) < WRONG_GUESSES_MAX;
       this.#running.needsConfirmedRows = isOftenStale && index === first;
       try {
-        this.results.push(this.#runRequest(index));
+        const [request, result] = [this.requests[index] as BatchRequest, this.#runRequest(index)];
+        this.results.push(result);
+        if (endsPipeline(request, result)) this.#pipelineEnds.set(request.pipelineId as number, index);
       } catch (error) {
         return this.#fail(index, error);
       }
@@ -291,6 +305,7 @@ export class CrossShardBatch {
     this.subscribers.forgetUsesFrom(index);
     this.results.length = index;
     this.#savepoints.length = index;
+    for (const [pipelineId, end] of this.#pipelineEnds) if (end >= index) this.#pipelineEnds.delete(pipelineId);
   }
 
   #undoWritesFrom(index: number): void {
@@ -325,6 +340,10 @@ export class CrossShardBatch {
       );
     }
     if (request.fixedReply !== undefined) return this.#undoAndReply(request.fixedReply, true);
+    if (this.#followsEscalatedRead(request)) {
+      coverageProbe("pipeline: coordinator escalates a later request");
+      return this.#undoAndReply(CONFLICT, true);
+    }
     if (this.isFencedOff(request.spec)) return this.#undoAndReply(READ_ONLY, true);
 
     const reply = this.#execute(request);
@@ -343,6 +362,7 @@ export class CrossShardBatch {
       this.invalidateFrom(index);
     }
     if (reply === ABORTED) return this.#undoAndReply(running.hasMissed ? NOT_RUN : this.#abortError(), true);
+    if (isReadOverLimits(reply)) return this.#undoAndReply(reply, true);
     const bytes = replyBytes(reply);
     const { events } = this.context;
     // The commit record has the reply of a write, for retries, and the messages of scripts. So both count as written.
@@ -368,19 +388,25 @@ export class CrossShardBatch {
     };
   }
 
+  #followsEscalatedRead({ spec, pipelineId = NO_PIPELINE }: BatchRequest): boolean {
+    return isWrite(spec) && (this.#pipelineEnds.has(pipelineId) || this.#deps.escalatedPipelines.has(pipelineId));
+  }
+
   isFencedOff(spec: CommandSpec): boolean {
     return (
       this.context.fence?.isFenced === true && isWrite(spec) && !isLoggedRead(spec) && !ADMINISTRATIVE.has(spec.opcode)
     );
   }
 
-  #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof ABORTED {
+  #execute(request: BatchRequest): Reply | typeof ABORTED {
+    const { spec, slot, args, seed, writer = NO_WRITER } = request;
+    const isBounded = isBoundedRead(request);
     const { context } = this;
     assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
     context.setClock(this.timeMs, this.timeMs);
     context.version = this.#running.version;
     context.seed = seed | 0;
-    context.begin(this.#deps.limits);
+    context.begin(isBounded ? boundedReadLimitsOf(this.#deps.limits) : this.#deps.limits);
     context.isStandbyRead = context.fence?.isStandby === true && !isWrite(spec);
     context.isOverCeiling = this.#deps.dataSize?.isFull === true;
     this.#scriptRunner.begin(false, this.#scriptMissesMax);
@@ -388,6 +414,7 @@ export class CrossShardBatch {
     this.#running.writer = writer;
     this.#running.absentKeys.beginRequest(args);
     this.#running.addsData = isKnownToAddData(spec, args);
+    if (isBounded) return runBoundedRead(context, spec, withMultiSlotFlag(slot), args);
     return runCommand(spec, context, withMultiSlotFlag(slot), args);
   }
 

@@ -26,5 +26,6 @@ export { BatchFetches, type ShardFetch, type WrongRows } from "./batch-fetches.t
 export { BatchRows } from "./batch-rows.ts";
 export { ScriptTextCache } from "./batch-scripts.ts";
 export { BatchSubscribers } from "./batch-subscribers.ts";
+export { EscalatedPipelines } from "./escalated-pipelines.ts";
 export { type CachedKey, REMOTE_ROW_CACHE_BYTES, RemoteRowCache } from "./remote-row-cache.ts";
 export type { BatchRequest, RequestResult, Shards } from "./types.ts";

@@ -18,6 +18,8 @@ export interface BatchRequest {
   readonly clientSessionHeader: SessionHeader | undefined;
   /** Set if the client does not want invalidations for its own writes (CLIENT TRACKING NOLOOP). */
   readonly writer?: WriterId | undefined;
+  /** Set if the request may be escalated to its connection: see `EscalatedPipelines`. */
+  readonly pipelineId?: number | undefined;
   /** If this is set, the request does not run and gets this reply. */
   readonly fixedReply: Reply | undefined;
   /** The counts that an earlier attempt at this request has left for it (see `BatchSubscribers.confirm`). */

@@ -3,6 +3,7 @@ import { type ErrorReply, err, type Reply } from "../../execution/commands/index
 import {
   type BatchDependencies,
   cacheWrites,
+  EscalatedPipelines,
   REMOTE_ROW_CACHE_BYTES,
   RemoteRowCache,
   type RequestResult,
@@ -108,6 +109,7 @@ export class BatchLoop {
       currentLevel: () => replica.stateMachine.level,
       dataSize: deps.dataSize,
       limits: deps.commandLimits,
+      escalatedPipelines: new EscalatedPipelines(),
       scripts: deps.scripts(),
       valueIds: { next: decisions.nextValueId },
       decisions,
@@ -278,6 +280,7 @@ export class BatchLoop {
       return;
     }
     const mayOverlap = rulesAt(batch.context.level).overlapsBatches && !batch.wholeKeyspace.isLocked;
+    this.#batchDeps.escalatedPipelines.record(requests, batch.results);
     this.#shards.finish(shardsToFinish, id, cacheWrites(this.#batchDeps, batch), mayOverlap);
     this.#countBatch(requests);
   }

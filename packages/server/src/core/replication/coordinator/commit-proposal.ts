@@ -142,7 +142,7 @@ export class CommitProposal {
 
   #complete(request: Request, reply: Reply, hasPublished: boolean): void {
     const gate = this.#deps.replyGate?.();
-    // These requests have no pipeline ids, so the replies to each node keep their order.
+    // Not all of these requests have pipeline ids, so the replies to each node keep their order.
     if (gate === undefined) request.complete(reply);
     else gate.complete(request, reply, hasPublished, request.sender ?? "this node");
   }

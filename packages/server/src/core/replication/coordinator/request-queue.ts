@@ -32,6 +32,7 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
   readonly seed: number;
   readonly bytes: number;
   readonly writer: WriterId | undefined;
+  readonly pipelineId: number | undefined;
   /** Set if the client has sent the request in a session of its own. The shard of `slot` stores that session. */
   readonly clientSessionHeader: SessionHeader | undefined;
   /** Set if a node has forwarded the request in a session. The coordinator's group stores that session. */
@@ -48,6 +49,7 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
     this.arrivedMs = arrivedMs;
     this.seed = seed;
     this.writer = request.writer;
+    this.pipelineId = request.pipelineId;
     this.bytes = args.reduce((bytes, { length }) => bytes + length, 0);
     this.clientSessionHeader = sessionHeader?.isFromClient === true ? sessionHeader : undefined;
     this.nodeSessionHeader = sessionHeader?.isFromClient === true ? undefined : sessionHeader;

@@ -3,7 +3,6 @@ import type { User } from "../../execution/acl/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
-  type ErrorReply,
   err,
   findCommand,
   hasIndexHandler,
@@ -17,7 +16,14 @@ import {
 import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
 import type { SessionHeader } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { CoordinatorRoute, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import {
+  CoordinatorRoute,
+  type Dispatcher,
+  NOT_A_SCRIPT,
+  scriptIdOf,
+  USE_HANDLER,
+  withAclRules,
+} from "../dispatch/index.ts";
 import { checkReadOnly, isReadOnlyFor } from "../keyspace/index.ts";
 import { spellingOf } from "../statistics/index.ts";
 import {
@@ -29,9 +35,11 @@ import {
   subcommandOrArityError,
   unknownCommandError,
 } from "./checks/index.ts";
+import { DeferredCommands } from "./deferred-commands.ts";
 import { type LocalCommands, takeTag } from "./handlers/index.ts";
 import { IndexRequest } from "./index-request.ts";
 import { LargeCommands } from "./large-commands.ts";
+import { type LocalCall, recheckCall, runUnlessHeld } from "./local-call.ts";
 import { PendingPublishes } from "./pending-publishes.ts";
 import type { RequestSender } from "./request-sender.ts";
 import {
@@ -43,7 +51,7 @@ import {
   TO_COORDINATOR,
 } from "./requests/index.ts";
 import { isSessionCommand, parseOnce, SessionCommands } from "./sessions.ts";
-import { type Client, isExpensive, type SharedState } from "./state/index.ts";
+import { type Client, type SharedState } from "./state/index.ts";
 import { ExecRequest, failTransaction, startsInTransactions, Transactions } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
@@ -66,14 +74,6 @@ const NO_OPCODE = 0;
 const isCachingSubcommand = ([subcommand]: readonly Uint8Array[]): boolean =>
   subcommand !== undefined && word(subcommand) === "caching";
 
-/** A local command with its arguments, which is all that is needed to start it later. */
-interface LocalCall {
-  readonly spec: CommandSpec;
-  readonly args: readonly Uint8Array[];
-  /** The session and sequence number of an EXEC that is wrapped in SHERD.ONCE. */
-  readonly sessionHeader: SessionHeader | undefined;
-}
-
 /**
  * Takes one client's commands from the parser, checks them, and starts them. A command on keys, such as SET, becomes a
  * request to a shard. A local command, such as PING, runs in a handler on this node.
@@ -81,13 +81,15 @@ interface LocalCall {
  * Commands start in the order of their arrival. A command that must wait is *held*, and no later command is parsed
  * meanwhile. The connection retries the held command at the end of the event-loop iteration. Reads skip the Raft log,
  * so a read and a write could overtake each other. A read that is not logged therefore waits for the client's writes
- * in flight to its shard, and vice versa. Most local commands wait for all earlier commands.
+ * in flight to its shard, and vice versa. Most local commands wait for all earlier commands, and a few of those let
+ * later ones start meanwhile (`DeferredCommands`).
  *
  * The ACL rules are checked when a command is parsed. A held command is checked again if the rules have changed.
  *
  * The methods that start a command return true if the next command may follow, and false if the connection must wait.
  */
 export class CommandIntake {
+  readonly deferred: DeferredCommands;
   readonly #client: Client & ScheduledWork;
   readonly #shared: SharedState;
   readonly #localCommands: LocalCommands;
@@ -127,6 +129,7 @@ export class CommandIntake {
     this.#sender = sender;
     this.#largeCommands = new LargeCommands(client, shared);
     this.#publishes = new PendingPublishes(client, shared);
+    this.deferred = new DeferredCommands(client, shared, localCommands, this.#publishes);
     this.#sessionCommands = new SessionCommands(client, shared);
   }
 
@@ -170,6 +173,7 @@ export class CommandIntake {
     this.#pendingLocal?.asyncReply.abandon();
     this.#pendingLocal = undefined;
     this.#client.asyncReply = undefined;
+    this.deferred.close();
     this.#replies.clear();
     this.dropHeld();
   }
@@ -339,17 +343,9 @@ export class CommandIntake {
     const held = this.#held as InFlightRequest | LocalCall;
     this.#held = undefined;
     if (held instanceof InFlightRequest) return this.#sendOrHold(held);
-    const denied = this.#recheckHeld(held);
+    const denied = recheckCall(this.#client, this.#shared, held, this.#userOfHeld);
     if (denied !== undefined) return this.#reject(held.spec, held.args, denied);
     return this.#startLocal(held.spec, held.args, held.sessionHeader);
-  }
-
-  /** Returns an error if a held local command that was allowed when it arrived is no longer allowed. */
-  #recheckHeld({ spec, args }: LocalCall): ErrorReply | undefined {
-    const client = this.#client;
-    const denied = client.user === this.#userOfHeld ? undefined : checkPermission(client, this.#shared, spec, args);
-    // The command may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after that.
-    return denied ?? client.subscriber?.checkCommand(spec, args) ?? checkReadOnly(client, this.#node, spec, args);
   }
 
   /** Holds a command that must wait, and returns false. */
@@ -361,6 +357,8 @@ export class CommandIntake {
 
   /** Sends the request, or holds it if it must wait. A large request waits for all earlier commands. */
   #sendOrHold(request: InFlightRequest): boolean {
+    // A script's messages must not overtake those of earlier commands.
+    if (this.deferred.hasMessages && request.isWrite && request.scriptId !== NOT_A_SCRIPT) return this.#hold(request);
     const result = this.#largeCommands.start(request, this.#sender);
     if (result === false) return this.#hold(request);
     if (result !== true) return this.#reject(request.clientSpec, request.clientArgs, result);
@@ -381,22 +379,9 @@ export class CommandIntake {
     // waiting would defeat pipelining. The same holds for the repeated SHERD.FORWARD before each write of an import.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
     if (spec.name === "sherd.forward" && !this.#client.redirect) return this.#runLocal(spec, args);
-    if (!(this.#replies.isEmpty || this.#publishes.allows(spec)) || this.#shared.pause.holdsCommand(spec, args))
-      return this.#hold({ spec, args, sessionHeader });
-    if (!this.#node.slowdown.admits(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
     const call = { spec, args, sessionHeader };
-    // The wait for deliveries comes last, because passing it uses up the client's turn.
-    const run = (): boolean =>
-      this.#shared.waitsForDeliveries(this.#client, spec, args) ? this.#hold(call) : this.#runLocal(spec, args);
-    // Only work that is expensive on this node, such as INFO, needs admission control here. A local command with an
-    // opcode, such as BLPOP, does its work on shards, which apply admission control themselves.
-    return spec.opcode === NO_OPCODE && isExpensive(spec, this.#shared.pubsub)
-      ? this.#runWhenAdmitted(call, run)
-      : run();
-  }
-
-  #runWhenAdmitted(call: LocalCall, run: () => boolean): boolean {
-    return this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(call);
+    if (!this.#replies.isEmpty && !this.#publishes.allows(spec)) return this.deferred.add(call) || this.#hold(call);
+    return runUnlessHeld(this.#client, this.#shared, call, () => this.#runLocal(spec, args)) ?? this.#hold(call);
   }
 
   /** Handles SHERD.OPEN and SHERD.CLOSE, which create and delete the session that SHERD.ONCE uses. */
@@ -455,10 +440,12 @@ export class CommandIntake {
     const needsAdmission =
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const call = { spec, args, sessionHeader };
+    // A transaction's local commands run as soon as its shard replies, and may publish or subscribe.
+    if (spec.name === "exec" && !this.deferred.isEmpty && this.#transactions.hasLocalCommands) return this.#hold(call);
     const publishes = spec.name === "exec" && this.#transactions.publishes;
     const mustWait = (): boolean => publishes && !this.#shared.pubsub.admits(this.#client, false);
     const run = (): boolean => (mustWait() ? this.#hold(call) : this.#runTransactionCommand(call));
-    return needsAdmission ? this.#runWhenAdmitted(call, run) : run();
+    return needsAdmission ? (this.#node.admission.runIfAdmitted(this.#client, run) ?? this.#hold(call)) : run();
   }
 
   #runTransactionCommand(call: LocalCall): boolean {

@@ -96,3 +96,20 @@ test("the node accepts at most maxclients connections", () => {
   expect(connections.open(client, false)).toBeUndefined();
   expect(connections.rejected).toBe(1);
 });
+
+test("a transaction that arrives whole takes one write to the socket, and delays no other reply", () => {
+  const { node, client } = world({ manual: true });
+  const transaction = [["MULTI"], ["INCR", "a"], ["INCR", "a"], ["EXEC"]];
+  client.pipeline(...transaction);
+  node.iterate();
+  node.answerAll();
+  node.iterate();
+  expect([client.take(), client.writes]).toEqual([["OK", "QUEUED", "QUEUED", [1, 2]], 1]);
+  client.pipeline(["PING"], ...transaction);
+  expect(client.take()).toEqual(["PONG", "OK", "QUEUED", "QUEUED"]);
+  node.answerAll();
+  node.iterate();
+  client.take();
+  client.pipeline(...transaction.slice(0, 2));
+  expect(client.take()).toEqual(["OK", "QUEUED"]);
+});

@@ -25,6 +25,11 @@ import { ExecRequest } from "./transactions/index.ts";
  */
 export const SHUTDOWN_IDLE_MS = 200;
 
+const OK_BYTES = "+OK\r\n".length;
+const QUEUED_BYTES = "+QUEUED\r\n".length;
+/** For a transaction with more replies than this, one more write to the socket makes no difference. */
+const DELAYED_BYTES_MAX = 1_024;
+
 /**
  * One client's connection. This class controls the flow: when commands start, when replies are written to the socket,
  * when the socket is paused, and when it closes. `CommandIntake` decides how each command runs. The base class `Client`
@@ -104,7 +109,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#sender.close();
     this.#intake.close();
     // An escalated write may have waited for a dropped read, which will not be repeated now.
-    if (this.requests.hasEscalated) this.#scheduleAndRequestIteration();
+    if (this.requests.hasEscalated || !this.#intake.deferred.isEmpty) this.#scheduleAndRequestIteration();
     this.replies.streamed.clear();
     this.replies.output.clear();
     this.#shared.pubsub.unread.forget(this);
@@ -160,6 +165,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#sender.onCompleted(request);
     if (this.requests.hasEscalated) this.#scheduleAndRequestIteration();
     if (this.inbox !== undefined) this.catchUp();
+    if (!this.#intake.deferred.isEmpty) this.#schedule();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
       // The reply has to wait for an earlier one. But the next command may have waited only for this request to
@@ -300,7 +306,8 @@ export class Connection extends Client implements ScheduledWork {
 
   /** Starts commands until the input is used up or a command must wait, and then writes the replies to the socket. */
   #processInput(): void {
-    if (this.#isProcessingInput || this.closed) return;
+    if (this.#isProcessingInput) return;
+    if (this.closed) return this.#intake.deferred.runDue();
     // A node that has just started does not know yet whether this client needs a password.
     if (this.user === undefined && this.#shared.access.isAwaitingUsers) {
       this.#hasWaitingInput = this.hasPartialInput;
@@ -316,6 +323,7 @@ export class Connection extends Client implements ScheduledWork {
     // The messages that have reached the node precede the replies to new commands, and the end of the connection.
     if (this.inbox !== undefined && this.#mayReplyOrClose()) this.catchUp();
     this.#isProcessingInput = true;
+    this.#intake.deferred.runDue();
     let mayHaveMoreInput = true;
     for (let started = 1; mayHaveMoreInput && !this.#isClosing && this.#intake.mayStart; started += 1) {
       mayHaveMoreInput = this.#intake.startNext();
@@ -423,6 +431,7 @@ export class Connection extends Client implements ScheduledWork {
     if (this.closed) return;
     const { replies } = this;
     const wasStreaming = !replies.streamed.isEmpty;
+    if (!wasStreaming && this.#hasOnlyStartOfTransaction()) return;
     try {
       this.#shared.outputBytes += replies.writeToSocket();
     } catch (error) {
@@ -437,6 +446,17 @@ export class Connection extends Client implements ScheduledWork {
     // If a piece is left but the socket is full, `onDrain` continues instead.
     if (!replies.streamed.isEmpty && !replies.streamed.maySend) return;
     this.#scheduleAndRequestIteration();
+  }
+
+  /**
+   * Whether the output consists of the OK and QUEUED replies of a transaction that has arrived whole and is in flight.
+   * They wait for the reply to EXEC, which saves a write to the socket. No other reply is ever delayed.
+   */
+  #hasOnlyStartOfTransaction(): boolean {
+    const { first, out, output, isBackedUp } = this.replies;
+    if (!(first instanceof ExecRequest) || this.proxyToken !== undefined || this.#hasNewMessages) return false;
+    const bytes = OK_BYTES + QUEUED_BYTES * first.queuedCount;
+    return out.length === bytes && bytes <= DELAYED_BYTES_MAX && output.queuedBytes === 0 && !isBackedUp;
   }
 
   /** Closes a client that does not read its messages. Output is unread only if a write to the socket has been tried. */

@@ -125,10 +125,10 @@ test("the local commands of many EXECs are time-sliced, although a shard complet
     node.iterate();
     rounds.push(got(...clients));
   }
-  // One runs when the shard replies, and one at the end of each iteration.
+  // One runs when the shard replies, and one at the end of each iteration. A transaction's four replies arrive together.
   expect(rounds).toEqual([
-    [1, 1, 0],
-    [0, 0, 1],
+    [4, 4, 0],
+    [0, 0, 4],
     [0, 0, 0],
     [0, 0, 0],
   ]);

@@ -39,6 +39,7 @@
  */
 export { Connection } from "./connection.ts";
 export { Connections } from "./connections.ts";
+export { DeferredCommands } from "./deferred-commands.ts";
 export {
   type ClientSocket,
   InFlightRequest,

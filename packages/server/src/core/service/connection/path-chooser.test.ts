@@ -2,13 +2,16 @@ import { expect, test } from "vitest";
 import {
   array,
   bulk,
+  CONFLICT,
   errorReply,
   INDETERMINATE,
   integer,
   isLoggedRead,
   NEEDS_COORDINATOR,
+  READ_OVER_LIMITS,
 } from "../../execution/commands/index.ts";
 import { SHARD_RUNS_MIN } from "../dispatch/scripts/script-routes.ts";
+import { ORDINARY_READS } from "./requests/read-costs.ts";
 import { FakeClient } from "./testing/fake-client.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { infoOf, type World, world } from "./testing/world.ts";
@@ -53,10 +56,10 @@ test("a read waits for logged reads once the writes have completed, and is not l
 
 test.each([
   [
-    "may be large",
+    "describes a replica",
     [
       ["SET", "a", "1"],
-      ["HGETALL", "a"],
+      ["OBJECT", "IDLETIME", "a"],
     ],
   ],
   ["follows READONLY", [["READONLY"], ["SET", "a", "1"], ["GET", "a"]]],
@@ -155,7 +158,7 @@ test("with ordered-pipelines, a new connection that keeps waiting in one shard d
   const { node, connections } = cluster();
   const client = new FakeClient(connections, false);
   client.ask("SHERD.OPTION", "ordered-pipelines", "yes");
-  const commands = Array.from({ length: 20 }, (_, at) => (at % 2 === 0 ? ["SET", "a", "1"] : ["HGETALL", "a"]));
+  const commands = Array.from({ length: 20 }, (_, at) => (at % 2 === 0 ? ["SET", "a", "1"] : ["BF.DEBUG", "a"]));
   const taken: string[] = [];
   for (client.pipeline(...commands); node.waiting.length > 0; step(node)) taken.push(...paths(node));
   expect(taken).toEqual(commands.map(([name]) => name?.toLowerCase()));
@@ -244,4 +247,48 @@ test("an escalated logged read runs although a full disk has rejected the write 
   step(node);
   step(node);
   expect(client.take()).toEqual(["OK", "1", "-MISCONF full"]);
+});
+
+test("a read other than a lookup is logged only from level 9 on", () => {
+  const { node, client } = cluster();
+  const rules = node.rulesOf();
+  node.rulesOf = () => ({ ...rules, logsAnyRead: false });
+  client.pipeline(["SET", "a", "1"], ["GET", "a"], ["GETRANGE", "a", "0", "1"]);
+  expect(paths(node)).toEqual(["set", "logged get"]);
+});
+
+test("a read beyond the limits is repeated on its shard, and its command stays out of the log for a while", () => {
+  const { node, client } = cluster();
+  const [set, read] = [
+    ["SET", "a", "1"],
+    ["GETRANGE", "a", "0", "-1"],
+  ] as [string[], string[]];
+  client.pipeline(set, read, ["SET", "a", "2"]);
+  node.answer();
+  for (const [at, request] of node.waiting.splice(0).entries())
+    request.complete(at === 0 ? READ_OVER_LIMITS : CONFLICT);
+  node.iterate();
+  // The first step answers the question whether the shard holds locks.
+  step(node);
+  expect(paths(node)).toEqual(["getrange"]);
+  while (node.waiting.length > 0) step(node);
+  expect(client.take()).toEqual(["OK", "1", "OK"]);
+  const isLogged = (command: string[]): boolean => {
+    client.pipeline(set, command);
+    const { length } = node.waiting;
+    while (node.waiting.length > 0) step(node);
+    return length === 2;
+  };
+  expect(isLogged(["BITCOUNT", "a"])).toBe(true);
+  expect(Array.from({ length: ORDINARY_READS }, () => isLogged(read)).indexOf(true)).toBe(ORDINARY_READS - 1);
+});
+
+test("a read that the coordinator escalates fails if a later write has run, as after a change of coordinator", () => {
+  const { node, client } = cluster();
+  client.pipeline(["MSETNX", "a", "1", "b", "1"], ["GETRANGE", "a", "0", "-1"], ["SET", "a", "2"]);
+  node.answer();
+  node.waiting.shift()?.complete(READ_OVER_LIMITS);
+  step(node);
+  step(node);
+  expect(client.take()).toEqual([1, expect.stringMatching(/^-TRYAGAIN/), "OK"]);
 });

@@ -1,5 +1,5 @@
-import { coverageProbe, type GroupId, isLargeRequest } from "../../base/index.ts";
-import { loggedReadOf, mayBeLong } from "../../execution/commands/index.ts";
+import { coverageProbe, type GroupId, isLargeRequest, type Rules } from "../../base/index.ts";
+import { mayBeLogged, mayBeLong } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
@@ -164,33 +164,42 @@ export class PathChooser {
 
   #mayJoin(request: InFlightRequest): boolean {
     if (request.redirect || this.#order.hasUnorderedWrites) return false;
-    if (request.isWrite ? request.isUnorderedWrite : !this.#isSmallRead(request)) return false;
     const node = this.#node;
     const coordinator = coordinatorOf(node.map);
     if (coordinator === undefined || !node.rulesOf(coordinator).logsReads) return false;
+    if (request.isWrite ? request.isUnorderedWrite : !this.#isCheapRead(request, node.rulesOf(coordinator)))
+      return false;
     // A request whose shard is available must not fail because the coordinator is not.
     const leader = node.leaderOf(coordinator)?.node;
     return leader !== undefined && node.isUp(leader) && this.#isLikelyShort(request);
   }
 
-  /** The coordinator has lower limits than a shard, and a long request there holds up all cross-shard requests. */
-  #isLikelyShort({ spec, args, scriptId }: InFlightRequest): boolean {
+  /**
+   * The coordinator has lower limits than a shard, and a long request there holds up all cross-shard requests. A read
+   * cannot be long, because it has the limits of a logged read there.
+   */
+  #isLikelyShort({ spec, args, scriptId, isWrite }: InFlightRequest): boolean {
     if (scriptId !== NOT_A_SCRIPT && !this.#scripts.isFrequent(scriptId)) return false;
-    return !isLargeRequest(args, this.#node.largeRequests) && !mayBeLong(spec, args);
+    return !isLargeRequest(args, this.#node.largeRequests) && !(isWrite && mayBeLong(spec, args));
   }
 
   #mayLog(request: InFlightRequest): boolean {
-    if (this.#order.hasUnorderedWrites || !this.#isSmallRead(request)) return false;
+    if (this.#order.hasUnorderedWrites) return false;
     // A logged read would see the expired keys that a standby keeps for its follower's writes.
     if (this.#node.map.standby !== undefined) return false;
     // A shard may escalate a logged read, so there must be a coordinator.
     const coordinator = coordinatorOf(this.#node.map);
     if (coordinator === undefined) return false;
-    return this.#node.rulesOf(request.group === TO_COORDINATOR ? coordinator : request.group).logsReads;
+    return this.#isCheapRead(
+      request,
+      this.#node.rulesOf(request.group === TO_COORDINATOR ? coordinator : request.group),
+    );
   }
 
   /** A read after READONLY is meant for the local replica. */
-  #isSmallRead({ spec, allowStale }: InFlightRequest): boolean {
-    return !allowStale && loggedReadOf(spec) !== undefined && this.#order.expectsSmallReplies;
+  #isCheapRead(request: InFlightRequest, rules: Rules): boolean {
+    const { spec, args, allowStale } = request;
+    if (allowStale || !rules.logsReads || !this.#order.expectsCheapRead(request)) return false;
+    return spec.duration === "lookup" || (rules.logsAnyRead && mayBeLogged(spec, args));
   }
 }

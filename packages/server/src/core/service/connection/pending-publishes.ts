@@ -24,14 +24,21 @@ export class PendingPublishes {
   }
 
   /** Queues the command's reply. Returns false, and does nothing, if the command does not publish. */
-  add({ asyncReply, command, fromUs }: PendingLocalCommand): boolean {
-    const isExec = command.spec.name === "exec";
-    if (!isExec && !PUBLISHES.has(command.spec.name)) return false;
-    const { timer, node } = this.#shared;
+  add(pending: PendingLocalCommand): boolean {
+    const { name } = pending.command.spec;
+    const isExec = name === "exec";
+    if (!isExec && !PUBLISHES.has(name)) return false;
     const item = new QueuedReply(undefined);
     this.#client.replies.enqueue(item);
     // The transaction may have subscribed, and no message may arrive before that is confirmed.
     if (isExec) this.#client.replies.holdMessagesAfter(item);
+    this.await(pending, item);
+    return true;
+  }
+
+  /** Like `add`, for a command that already has an item in the reply queue. */
+  await({ asyncReply, command, fromUs }: PendingLocalCommand, item: QueuedReply): void {
+    const { timer, node } = this.#shared;
     this.#count += 1;
     asyncReply.await((reply) => {
       this.#count -= 1;
@@ -42,6 +49,5 @@ export class PendingPublishes {
       this.#client.wake();
       node.requestIteration();
     });
-    return true;
   }
 }

@@ -2,8 +2,16 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { CONNECTION_OUTPUT_BYTES_MAX } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
-import { err, errorReply, isWrite, NEEDS_COORDINATOR, OK } from "../../execution/commands/index.ts";
-import { encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
+import {
+  CONFLICT,
+  err,
+  errorReply,
+  isWrite,
+  NEEDS_COORDINATOR,
+  OK,
+  READ_OVER_LIMITS,
+} from "../../execution/commands/index.ts";
+import { encodeKeyOffer, KEY_WAIT, NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
 import type { InFlightRequest } from "./requests/index.ts";
 import type { FakeClient } from "./testing/fake-client.ts";
@@ -39,6 +47,9 @@ function asAlice(keys = "~*"): World & { readonly admin: FakeClient } {
 }
 
 const READS = [[["GET", "a"]], [["WATCH", "a"]], [["EVAL_RO", READ, "1", "a"]], [["MULTI"], ["GET", "a"], ["EXEC"]]];
+const OTHERS = ["SUNION a c", "MSETNX a 1 c 1", "BITCOUNT a", "UNWATCH", "READONLY", "PING", "PUBLISH c m"].map(
+  (line) => [line.split(" ")],
+);
 const WRITES = [[["SET", "a", "1"]], [["EVAL", READ, "1", "a"]], [["MULTI"], ["SET", "a", "1"], ["EXEC"]]];
 
 test.each([
@@ -160,7 +171,7 @@ test("a transition that could apply a write twice fails an assertion", () => {
 
 test("in any order of detours, failures and changes, every command gets one reply and nothing stays reserved", () => {
   const commandsOn = (key: string): string[][][] =>
-    [...READS, ...WRITES, [["SUNION", "a", "c"]], [["UNWATCH"]], [["READONLY"]]].map((commands) =>
+    [...READS, ...WRITES, ...OTHERS].map((commands) =>
       commands.map((args) => args.map((arg) => (arg === "a" ? key : arg))),
     );
   const pipelines = fc.array(fc.constantFrom(...commandsOn("a"), ...commandsOn("b")), { maxLength: 14, size: "max" });
@@ -183,6 +194,8 @@ test("in any order of detours, failures and changes, every command gets one repl
       const at = position % node.waiting.length;
       const request = node.waiting[at] as Request;
       if (fate < 10 && !node.coordinated.has(request)) node.waiting.splice(at, 1)[0]?.complete(NEEDS_COORDINATOR);
+      else if (fate < 10 && (request.pipelineId ?? NO_PIPELINE) !== NO_PIPELINE)
+        node.waiting.splice(at, 1)[0]?.complete(fate < 7 ? CONFLICT : READ_OVER_LIMITS);
       else if (fate < 14 && !isWrite(request.spec) && request.postpone !== undefined) node.postpone(at, 100);
       else if (fate < 18) request.retried?.();
       else if (fate < 21) node.waiting.splice(at, 1)[0]?.complete(fate < 20 ? NO_LEADER : err("failed"));

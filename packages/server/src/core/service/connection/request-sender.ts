@@ -1,6 +1,14 @@
 import { databaseOf } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { type ErrorReply, LANE_REFUSALS, NIL, READ_ONLY, type Reply } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  isConflict,
+  isReadOverLimits,
+  LANE_REFUSALS,
+  NIL,
+  READ_ONLY,
+  type Reply,
+} from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { CoordinationReason, NodeApi } from "../../node/index.ts";
 import { AtomicRead, AtomicReadOrder, type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
@@ -16,7 +24,6 @@ import {
   SEVERAL_SHARDS,
   type ShardOrder,
   spansShards,
-  staysLogged,
   TO_COORDINATOR,
 } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -66,12 +73,12 @@ export class RequestSender {
   /**
    * Sends a held, escalated or dropped request. This is the only way to the node, so whatever must hold each time that
    * a request runs is checked here. With `failure`, the request fails instead. An escalated request goes to the
-   * coordinator, unless it `staysOnShard`.
+   * coordinator, unless it is sent `toShard`.
    *
    * Returns true if the request is in the reply queue, where it will get its reply. For a held request, the result may
    * also be false if it must wait, or the error with which the caller must reject it.
    */
-  send(request: InFlightRequest, failure?: ErrorReply, staysOnShard = false): boolean | ErrorReply {
+  send(request: InFlightRequest, failure?: ErrorReply, toShard = false): boolean | ErrorReply {
     const client = this.#client;
     const error = failure ?? this.#recheck(request);
     const { state } = request;
@@ -84,7 +91,8 @@ export class RequestSender {
       this.#enqueue(request);
     }
     const isSkipped = error !== undefined || (client.closed && !request.isWrite);
-    if (staysOnShard) this.#returnToShard(request, isSkipped);
+    if (state === RequestState.escalated && (toShard || request.group === TO_COORDINATOR))
+      this.#retry(request, toShard, isSkipped);
     else this.#route(request);
     request.markRunning();
     if (isSkipped) {
@@ -153,12 +161,14 @@ export class RequestSender {
   }
 
   /** A request that `isSkipped` gets no pipeline id, because its reply does not mean that it has overtaken others. */
-  #returnToShard(request: InFlightRequest, isSkipped: boolean): void {
-    this.#order.retryOnShard(request, staysLogged(request));
+  #retry(request: InFlightRequest, toShard: boolean, isSkipped: boolean): void {
+    const { staysLogged } = request;
+    if (request.group === TO_COORDINATOR) this.#order.returnFromCoordinator(request, toShard, staysLogged);
+    else this.#order.retryOnShard(request, staysLogged);
     request.shardRetries += 1;
     const entersLog = request.isLogged && !isSkipped;
     if (request.pipelineId !== NO_PIPELINE) request.pipelineId = entersLog ? this.#currentPipelineId() : NO_PIPELINE;
-    if (entersLog) this.#dispatcher.countInBudget(request, request.group);
+    if (entersLog && toShard) this.#dispatcher.countInBudget(request, request.group);
   }
 
   #currentPipelineId(): number {
@@ -217,8 +227,12 @@ export class RequestSender {
     // it. It gets no pipeline id, because a shard would otherwise escalate it along with an earlier write.
     // Nor do the writes of a lane, which belong to different clients.
     const isOrdered = request.spec.run !== undefined && client.lane === undefined;
-    if (request.isLogged && request.group !== TO_COORDINATOR && isOrdered)
-      request.pipelineId = this.#currentPipelineId();
+    // At the coordinator, the id also gives a read that has joined others the limits of a logged read.
+    const needsId =
+      request.group === TO_COORDINATOR
+        ? !request.isUnorderedWrite && (request.isLogged || request.hasJoined)
+        : request.isLogged;
+    if (needsId && isOrdered) request.pipelineId = this.#currentPipelineId();
     client.replies.enqueue(request);
     this.#order.enqueued(request);
     // A script or EXEC calls other commands, which has two consequences:
@@ -262,15 +276,19 @@ export class RequestSender {
     const { hasEscalated, hasRequestsAtNode } = this.#client.requests;
     if (!hasEscalated || hasRequestsAtNode) return;
     const haveSlotsMoved = this.#node.ownerChanges !== this.#ownerChanges;
-    if (this.#escalated.resend(haveSlotsMoved, (request, failure, stays) => this.send(request, failure, stays)))
+    if (this.#escalated.resend(haveSlotsMoved, (request, failure, toShard) => this.send(request, failure, toShard)))
       this.#node.requestIteration();
   }
 
-  /** A shard has escalated the request. It now waits until `resendEscalated` sends it again. */
+  /** The request has been escalated. It now waits until `resendEscalated` sends it again. */
   onEscalated(request: InFlightRequest, reply: Reply): void {
-    this.#escalated.onEscalated(request, reply);
+    if (isReadOverLimits(reply)) this.#order.onCostlyRead(request);
+    this.#escalated.onEscalated(request, reply, this.#order.expectsCheapRead(request));
     if (request.isLogged) this.#pipelineId = NO_PIPELINE;
-    if (request.scriptId !== NOT_A_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId, reply);
+    if (request.scriptId === NOT_A_SCRIPT || request.group === TO_COORDINATOR) return;
+    // Only its repetition as an ordinary read shows whether a read-only script needs the coordinator.
+    if (request.isLogged === request.isWrite || isConflict(reply))
+      this.#dispatcher.scripts.escalated(request.scriptId, reply);
   }
 
   onCompleted(request: InFlightRequest): void {

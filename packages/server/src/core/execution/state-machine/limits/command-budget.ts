@@ -10,7 +10,7 @@ import {
   SMALL_VALUE_BYTES_MAX,
 } from "../../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../../admission/index.ts";
-import type { Reply } from "../../commands/index.ts";
+import { READ_OVER_LIMITS, type Reply } from "../../commands/index.ts";
 import { type CommandLimits, limitError, NO_LIMITS } from "./command-limits.ts";
 
 /**
@@ -117,6 +117,12 @@ export class CommandBudget {
   protected abortWith(error: Reply): void {
     this.firstError ??= error;
     this.valuesLeft = -1;
+  }
+
+  /** Aborts the command and returns true if it is a bounded read. */
+  protected endsBoundedRead(): boolean {
+    if (this.limits.isBoundedRead === true) this.abortWith(READ_OVER_LIMITS);
+    return this.limits.isBoundedRead === true;
   }
 
   /** Returns the reply of a command that has aborted without a cache miss. */

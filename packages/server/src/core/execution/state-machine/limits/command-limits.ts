@@ -27,6 +27,8 @@ export interface CommandLimits {
   readonly workBytesMax: number;
   /** Replaces PAGE_KEYS_MIN, so that the few keys of a simulation fill several pages of SCAN. */
   readonly pageKeysMin?: number;
+  /** Set for a bounded read, which also exceeds its limits if it lists keys or asks for an idle time. */
+  readonly isBoundedRead?: boolean;
   /** The limits at levels 1 and 2, if they differ. */
   readonly belowLevel3?: CommandLimits;
 }

@@ -70,6 +70,9 @@ export type CommandKeyspace = Pick<
   | "system"
 >;
 
+/** A run of a bounded read misses at most this many pages. Missing pages are not charged, so DUMP would ask for all. */
+const BOUNDED_READ_MISSES_MAX = 128;
+
 export type OldPages = (slot: Slot, name: Uint8Array) => Uint8Array | undefined;
 
 /** What `ShardPages` needs of the running command's context: it charges page reads, and records cache misses. */
@@ -85,6 +88,7 @@ export interface PageBudget {
   readonly missingRows: readonly RowToFetch[];
   /** How many more bytes of values the command may hold in memory. */
   valuesLeft: number;
+  readonly limits?: { readonly isBoundedRead?: boolean };
   /** A value refers to a page that does not exist. The command must fail without effect. */
   failOnLostPage(): void;
   readonly level: Level;
@@ -253,6 +257,8 @@ export class ShardPages implements CollectionPages {
 
   /** Returns null if the page does not exist. Returns undefined, and records a cache miss, if it is not in memory. */
   #find(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
+    const { missingRows, limits } = this.#budget;
+    if (missingRows.length >= BOUNDED_READ_MISSES_MAX && limits?.isBoundedRead === true) return undefined;
     const bytes = this.oldPages?.(slot, name) ?? this.#keyspace.page(slot, name, isShared);
     if (bytes === undefined) this.#budget.recordMissingPage({ slot, key: this.#budget.latin1(name), isPage: true });
     return bytes;

@@ -278,7 +278,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   }
 
   idleSecondsOf(key: Uint8Array): number | undefined {
-    return this.idleTimes?.secondsOf(key);
+    return this.endsBoundedRead() ? undefined : this.idleTimes?.secondsOf(key);
   }
 
   setTouchesKeys(touches: boolean): void {
@@ -288,7 +288,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   // --- Lookups of a whole database
 
   keysOf(slot: Slot): readonly ScannedKey[] | undefined {
-    if (this.locks?.blocksKeyspace() === true && this.escalateForLock()) return undefined;
+    if (this.endsBoundedRead() || (this.locks?.blocksKeyspace() === true && this.escalateForLock())) return undefined;
     const database = databaseOf(slot);
     const keys = this.counts.keysIn(database) === 0 ? [] : this.#keyLists.get(database);
     if (keys === undefined) this.keysToList = database;
@@ -309,7 +309,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
 
   /** Returns null if a slot is too large. */
   protected storedPage(from: Slot, count: number): StoredPage | null | undefined {
-    const keyCount = this.keyCount(from);
+    const keyCount = this.endsBoundedRead() ? undefined : this.keyCount(from);
     if (keyCount === undefined) return undefined;
     const page = (this.#listedSlots ?? new ListedSlots()).page(from, count, keyCount, this.usedWorkBytes);
     if (page === null || "keys" in page) return page;

@@ -4,7 +4,7 @@ import {
   type CommandSpec,
   isExec,
   isLoggedRead,
-  LOGGED_READ_WORK_BYTES_MAX,
+  needsCoordinator,
   type Reply,
   runCommand,
   runHandler,
@@ -14,7 +14,8 @@ import type { DecodedCommand } from "../entry.ts";
 import type { OperationHandler } from "../feature.ts";
 import type { MessageFeature } from "../features/messages.ts";
 import { Level1Check } from "../level-1/check.ts";
-import { NO_LIMITS } from "../limits/command-limits.ts";
+import { boundedReadLimitsOf } from "../limits/bounded-read.ts";
+import { type CommandLimits, NO_LIMITS } from "../limits/command-limits.ts";
 import type { CommandState } from "./command-state.ts";
 import { runLoggedRead } from "./logged-read.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
@@ -46,11 +47,13 @@ export class CommandRunner {
   hasPublished = false;
   readonly #state: CommandState;
   readonly #messages: MessageFeature;
+  readonly #readLimits: CommandLimits;
 
   /** A transaction checks for the end of its time slice after every `clockCheckBytes` of work. */
   constructor(state: CommandState, messages: MessageFeature, clockCheckBytes: number) {
     this.#messages = messages;
     this.#state = state;
+    this.#readLimits = boundedReadLimitsOf(state.limits);
     this.level1 = new Level1Check(state.context);
     this.transactions = new TransactionSlicer(state.context, state.scripts, clockCheckBytes);
   }
@@ -68,7 +71,7 @@ export class CommandRunner {
     // WATCH compares the version of the written rows. The low 32 bits of the LSN seed random choices, as in SPOP.
     context.version = this.#state.applied.nextVersion;
     context.seed = (Math.imul(index, LSNS_PER_ENTRY) + position) | 0;
-    context.begin(limits);
+    context.begin(isLoggedRead(spec) && rulesAt(context.level).logsAnyRead ? this.#readLimits : limits);
     // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
     context.isDiskFull = command.isDiskFull;
@@ -81,10 +84,9 @@ export class CommandRunner {
     if (args.length > MANY_ARGUMENTS && !this.transactions.isSuspended)
       context.meter.add(args.length * ARGUMENT_WORK_BYTES);
     if (isLoggedRead(spec)) {
-      const workMax = Math.min(LOGGED_READ_WORK_BYTES_MAX, context.workLeft);
-      context.limitWork(workMax);
       const result = runLoggedRead(this.#state, spec, slot, args);
-      this.workBytes += workMax - context.workLeft;
+      this.workBytes += context.usedWorkBytes;
+      if (scripts.ran && result !== ABORTED && !needsCoordinator(result)) this.#commitScripts(spec, result);
       return result;
     }
     const mayYield = isExec(spec) || spec.runsInSlices === true;

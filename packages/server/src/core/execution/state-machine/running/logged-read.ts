@@ -1,13 +1,17 @@
-import { coverageProbe, type Slot } from "../../../base/index.ts";
+import { coverageProbe, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   ABORTED,
   type CommandSpec,
   LOGGED_READ_REPLY_BYTES_MAX,
+  LOGGED_READ_WORK_BYTES_MAX,
   NEEDS_COORDINATOR,
-  type Reply,
+  needsCoordinator,
+  type RunResult,
   replyBytes,
   runCommand,
 } from "../../commands/index.ts";
+import { runBoundedRead } from "../limits/bounded-read.ts";
+import type { RowContext } from "../rows/row-context.ts";
 import type { CommandState } from "./command-state.ts";
 
 /**
@@ -19,12 +23,12 @@ export function runLoggedRead(
   spec: CommandSpec,
   slot: Slot,
   args: readonly Uint8Array[],
-): Reply | typeof ABORTED {
-  const reply = runCommand(spec, context, slot, args);
-  if (reply === ABORTED && context.hasCacheMiss) return ABORTED;
-  if (reply === ABORTED || replyBytes(reply) > LOGGED_READ_REPLY_BYTES_MAX) {
+): RunResult {
+  const reply = (rulesAt(context.level).logsAnyRead ? runBoundedRead : runLookup)(context, spec, slot, args);
+  if (reply === ABORTED) return reply;
+  if (needsCoordinator(reply)) {
     coverageProbe("pipeline: logged read escalated");
-    return NEEDS_COORDINATOR;
+    return reply;
   }
   if (context.notifier.isProposer) {
     statistics.hits += context.keyHits;
@@ -32,4 +36,12 @@ export function runLoggedRead(
   }
   context.notifier.send(context);
   return reply;
+}
+
+/** Runs a logged read by the rules of levels 4 to 8. */
+function runLookup(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): RunResult {
+  context.limitWork(Math.min(LOGGED_READ_WORK_BYTES_MAX, context.workLeft));
+  const reply = runCommand(spec, context, slot, args);
+  if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : NEEDS_COORDINATOR;
+  return replyBytes(reply) > LOGGED_READ_REPLY_BYTES_MAX ? NEEDS_COORDINATOR : reply;
 }

@@ -11,6 +11,7 @@ import {
   type CommandSpec,
   commandByName,
   commandByOpcode,
+  LOGGED_READ_OPCODES_FROM,
   type Reply,
   shardCommandOf,
   TransactionEncoder,
@@ -32,7 +33,7 @@ import type { ShardLimits } from "../types.ts";
 
 export const SLOT: Slot = slot(3);
 
-/** The entries of a shard. A line is a command, `exec a ; b` a transaction. */
+/** The entries of a shard. A line is a command, `exec a ; b` a transaction, and `logged get a` a logged read. */
 export class Entries {
   readonly all: Entry[] = [];
   logTimeMs = 1_000;
@@ -80,6 +81,10 @@ export function isAdmitted([name = "", ...args]: readonly string[], level?: numb
 function parse(line: string): [opcode: number, args: Uint8Array[]] {
   const [name = "", ...args] = line.split(" ");
   if (name === "exec") return exec(line.slice(5).split(" ; "));
+  if (name === "logged") {
+    const [opcode, given] = parse(args.join(" "));
+    return [LOGGED_READ_OPCODES_FROM + opcode, given];
+  }
   if (name === "flushall") return [Opcode.clearKeys, []];
   if (name === "clear") return [Opcode.collectPages, []];
   if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];

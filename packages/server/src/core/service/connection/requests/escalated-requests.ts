@@ -2,7 +2,7 @@ import { coverageProbe, type GroupId } from "../../../base/index.ts";
 import { type ErrorReply, errorReply, isConflict, type Reply } from "../../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
-import { InFlightRequest, type QueuedReply } from "./in-flight-request.ts";
+import { InFlightRequest, type QueuedReply, spansShards, TO_COORDINATOR } from "./in-flight-request.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { RequestState } from "./request-state.ts";
 
@@ -11,19 +11,33 @@ const OVERTAKEN = errorReply(
   "The command had to wait for the coordinator, but a later command of this connection may have run already. It had no effect",
 );
 
-type Send = (request: InFlightRequest, error: ErrorReply | undefined, staysOnShard: boolean) => void;
+type Send = (request: InFlightRequest, error: ErrorReply | undefined, toShard: boolean) => void;
 
-/**
- * Whether a read is logged again when it returns to its shard. One that has only followed an escalated request is, once,
- * so that its pipeline can be sent as a whole. Any other may be locked or too large, which an ordinary read can handle.
- */
-export const staysLogged = ({ isWrite, hasConflict, shardRetries }: InFlightRequest): boolean =>
-  isWrite || (hasConflict && shardRetries === 0);
+/** Where an escalated request goes next. */
+interface Route {
+  readonly toShard: boolean;
+  readonly isLogged: boolean;
+  /** The read takes another path than the requests around it, so none of them may be in flight with it. */
+  readonly isAlone: boolean;
+}
+
+function routeOf(request: InFlightRequest, mayRetry: boolean, haveSlotsMoved: boolean): Route {
+  const { group, ownGroup, isWrite, isLogged, staysLogged, spec } = request;
+  if (group === TO_COORDINATOR) {
+    const toShard = !staysLogged && !spansShards(ownGroup);
+    return { toShard, isLogged: staysLogged, isAlone: !staysLogged };
+  }
+  if (mayRetry) return { toShard: true, isLogged: staysLogged, isAlone: false };
+  // A read that may be long could exceed the coordinator's limits. On its shard, it simply waits for the locks.
+  const toShard = isLogged && !isWrite && spec.duration !== "lookup" && !haveSlotsMoved;
+  return { toShard, isLogged: toShard ? staysLogged : isWrite, isAlone: toShard };
+}
 
 /**
  * Finds the requests of one connection that shards have escalated, and sends them again in the order of the commands.
  * A shard escalates a request, without running it, if a key is locked or is in another shard. If locks are the only
  * cause, the requests return to their shards for as long as `LockConflicts` allows. Otherwise they go to the coordinator.
+ * The coordinator escalates only a read that exceeds the limits of a logged read, and the logged requests behind it.
  *
  * No later request to the same shard may take effect before an escalated request. Three rules ensure that:
  * - A shard that has escalated a write also escalates the later writes with the same pipeline id.
@@ -51,8 +65,14 @@ export class EscalatedRequests {
     this.#wake = wake;
   }
 
-  onEscalated(request: InFlightRequest, reply: Reply): void {
+  /**
+   * A read that has only followed an escalated request is logged again, once, so that its pipeline can be sent as a
+   * whole. Any other may be locked or too large, which an ordinary read can handle.
+   */
+  onEscalated(request: InFlightRequest, reply: Reply, expectsCheapRead: boolean): void {
     request.hasConflict = isConflict(reply);
+    const mayLogAgain = request.isLogged && request.hasConflict && request.shardRetries === 0 && expectsCheapRead;
+    request.staysLogged = request.isWrite || mayLogAgain;
     this.#hasWaited = false;
   }
 
@@ -72,25 +92,27 @@ export class EscalatedRequests {
   resend(haveSlotsMoved: boolean, send: Send): boolean {
     if (this.#awaitedShards > 0) return false;
     const requests = this.#pending();
-    const escalated = requests.filter(({ state }) => state === RequestState.escalated);
-    const staysOnShard = !haveSlotsMoved && this.#mayRetry(escalated);
+    const escalated = requests.filter(
+      ({ state, group }) => state === RequestState.escalated && group !== TO_COORDINATOR,
+    );
+    const staysOnShard = escalated.length > 0 && !haveSlotsMoved && this.#mayRetry(escalated);
     if (staysOnShard && !this.#hasWaited) {
       this.#awaitRelease(escalated);
       return false;
     }
     this.#hasWaited = staysOnShard;
     const overtaken = overtakenAmong(requests);
-    const due = this.#nextToSend(requests, staysOnShard);
-    for (const request of due) {
+    const due = this.#nextToSend(requests, (request) => routeOf(request, staysOnShard, haveSlotsMoved));
+    for (const [request, { toShard }] of due) {
       if (overtaken.has(request)) coverageProbe("connection: escalated request overtaken");
-      else if (!staysOnShard) coverageProbe("connection: escalated request sent to the coordinator");
-      send(request, overtaken.has(request) ? OVERTAKEN : undefined, staysOnShard);
+      else if (!toShard) coverageProbe("connection: escalated request sent to the coordinator");
+      send(request, overtaken.has(request) ? OVERTAKEN : undefined, toShard);
       if (request.awaitsResend) break;
     }
     return due.length > 0;
   }
 
-  /** A shard does not say why it has escalated a logged read, so that read always tries again. */
+  /** A logged read always tries again, because an ordinary read may succeed where it has failed. */
   #mayRetry(escalated: readonly InFlightRequest[]): boolean {
     return (
       escalated.every(({ isWrite, isLogged, hasConflict }) => (isWrite ? hasConflict : isLogged)) &&
@@ -124,14 +146,18 @@ export class EscalatedRequests {
    * two kinds could overtake each other. The list ends before any read that waits to be repeated, because that read
    * must run first.
    */
-  #nextToSend(requests: readonly InFlightRequest[], staysOnShard: boolean): InFlightRequest[] {
-    const willBeLogged = (request: InFlightRequest): boolean => (staysOnShard ? staysLogged(request) : request.isWrite);
-    const due: InFlightRequest[] = [];
+  #nextToSend(
+    requests: readonly InFlightRequest[],
+    routeFor: (request: InFlightRequest) => Route,
+  ): [InFlightRequest, Route][] {
+    const due: [InFlightRequest, Route][] = [];
     for (const request of requests) {
       if (request.state === RequestState.dropped && !this.#isClosed) break;
       if (request.state !== RequestState.escalated) continue;
-      if (willBeLogged(request) !== willBeLogged(due[0] ?? request)) break;
-      due.push(request);
+      const route = routeFor(request);
+      const first = due[0]?.[1];
+      if (first !== undefined && (first.isAlone || route.isAlone || route.isLogged !== first.isLogged)) break;
+      due.push([request, route]);
     }
     return due;
   }
@@ -149,11 +175,11 @@ function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightReque
   const shardsWithLaterWrite = new Set<GroupId>();
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
-    const { group, reply, pipelineId, state, sessionHeader } = request;
+    const { group, reply, isLogged, pipelineId, state, sessionHeader } = request;
     // A lack of space rejects a write before the shard can escalate it. A script may return that error after it has written.
     const wasRejected =
       reply?.type === "error" && (reply.kind === "MISCONF" || reply.kind === "OOM") && !request.mayCallCommands;
-    if (reply !== undefined && !wasRejected && pipelineId !== NO_PIPELINE) shardsWithLaterWrite.add(group);
+    if (reply !== undefined && !wasRejected && isLogged && pipelineId !== NO_PIPELINE) shardsWithLaterWrite.add(group);
     if (state === RequestState.escalated && sessionHeader === undefined && shardsWithLaterWrite.has(group))
       overtaken.add(request);
   }

@@ -124,10 +124,12 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   isLogged: boolean;
   /** The request is at the coordinator although, judging by its arguments, it does not need it. */
   hasJoined = false;
-  /** Shared by the writes of one connection. A shard that escalates one of them also escalates the later ones. */
+  /** Shared by one connection's logged and joined requests. After a logged one is escalated, so are the later ones. */
   pipelineId: number = NO_PIPELINE;
   /** The shard has last escalated the request only because of another one: see CONFLICT. */
   hasConflict = false;
+  /** The escalated request takes the path of writes again when it returns to where it was escalated. */
+  staysLogged = false;
   /** How often the request has been sent to its shard again after an escalation. */
   shardRetries = 0;
   /** Identifies the request's script, or the scripts of its transaction, in `ScriptRoutes`. */
@@ -147,6 +149,8 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   admitted: AdmittedWrite | undefined = undefined;
   /** The command has been counted in the statistics, or will be at the end of this event-loop iteration. */
   counted = false;
+  /** For a logged read, the size of recent replies to its command, or 0 if those were small. */
+  expectedReplyBytes = 0;
   /** The size of the reply that was last dropped. */
   droppedReplyBytes = 0;
   /** The reply must also list the commands that scripts have called (see `Request.traced`). */
@@ -279,7 +283,8 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     }
     const refusal = owner.lane?.refusalOf(reply, this.isWrite);
     if (refusal !== undefined) return this.complete(refusal);
-    if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return owner.onEscalated(this, reply);
+    const mayBeEscalated = this.group !== TO_COORDINATOR || this.pipelineId !== NO_PIPELINE;
+    if (mayBeEscalated && needsCoordinator(reply)) return owner.onEscalated(this, reply);
     if (this.#state === RequestState.outdated && !owner.closed && dependsOnData(reply))
       return owner.onPostponed(this, replyBytes(reply));
     const overlapsLoad = owner.loadGuard.hides(this.#loadStamp);

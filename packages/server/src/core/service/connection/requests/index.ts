@@ -23,7 +23,7 @@
  * It does not: parse commands, or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
-export { EscalatedRequests, staysLogged } from "./escalated-requests.ts";
+export { EscalatedRequests } from "./escalated-requests.ts";
 export {
   InFlightRequest,
   QueuedReply,

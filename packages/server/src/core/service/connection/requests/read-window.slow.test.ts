@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../../base/index.ts";
-import type { Reply } from "../../../execution/commands/index.ts";
+import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
 import { INFLIGHT_PER_CONNECTION_MAX } from "../command-intake.ts";
 import { FakeClient } from "../testing/fake-client.ts";
 import { world } from "../testing/world.ts";
@@ -21,7 +21,7 @@ test("a pipeline of small values is read at full width after four rounds", () =>
   while (widths.at(-1) !== INFLIGHT_PER_CONNECTION_MAX) {
     const width = fill(ahead);
     widths.push(width);
-    for (let n = 0; n < width; n += 1) ahead.completed(bulk(100));
+    for (let n = 0; n < width; n += 1) ahead.completed(replyBytes(bulk(100)));
   }
   expect(widths[0]).toBe(1);
   expect(widths.length).toBeLessThanOrEqual(5);
@@ -34,7 +34,7 @@ test("no more large values are requested than the connection can buffer", () => 
   for (let round = 0; round < 10; round += 1) {
     open = fill(ahead, open);
     expect(open * (LEVEL_2_VALUE_BYTES_MAX / 2)).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX);
-    ahead.completed(large);
+    ahead.completed(replyBytes(large));
     open -= 1;
   }
 });

@@ -1,5 +1,4 @@
 import { CONNECTION_OUTPUT_BYTES_MAX } from "../../../base/index.ts";
-import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
 
 /**
  * Limits a client's reads in flight, like TCP's slow start.
@@ -29,8 +28,8 @@ export class ReadWindow {
     this.#inFlight += 1;
   }
 
-  completed(reply: Reply): void {
+  completed(replyBytes: number): void {
     this.#inFlight -= 1;
-    this.#estimatedReplyBytes = Math.max(this.#estimatedReplyBytes / 2, replyBytes(reply));
+    this.#estimatedReplyBytes = Math.max(this.#estimatedReplyBytes / 2, replyBytes);
   }
 }

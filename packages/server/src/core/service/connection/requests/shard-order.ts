@@ -1,7 +1,8 @@
 import type { GroupId } from "../../../base/index.ts";
-import { LOGGED_READ_REPLY_BYTES_MAX, type Reply } from "../../../execution/commands/index.ts";
+import { LOGGED_READ_REPLY_BYTES_MAX, type Reply, replyBytes } from "../../../execution/commands/index.ts";
 import type { StallReason } from "../../../node/index.ts";
 import { type InFlightRequest, SEVERAL_SHARDS, spansShards, TO_COORDINATOR } from "./in-flight-request.ts";
+import { LOGGED_REPLY_BYTES_MAX, ReadCosts, SMALL_REPLY_BYTES } from "./read-costs.ts";
 import { ReadWindow } from "./read-window.ts";
 import { SlotOrder } from "./slot-order.ts";
 
@@ -35,12 +36,18 @@ export class ShardOrder {
   /** The number of barriers in flight, and their shard. Requests that span shards count, unless ordered by slot. */
   #barriers = 0;
   #barrierGroup: GroupId = TO_COORDINATOR;
+  /** The barriers that span shards. `#barrierGroup` forgets them when a script returns from among them to its shard. */
+  #excludingAll = 0;
   /**
    * The shard of a read that is a barrier and has its reply, while other reads of that shard are in flight. One of them
    * may cause it to be repeated, so the barrier stays.
    */
   #answeredBarrierGroup: GroupId | undefined;
   readonly #readWindow: ReadWindow = new ReadWindow();
+  /** Undefined until a read has been costly. */
+  #readCosts: ReadCosts | undefined;
+  /** The sum of `expectedReplyBytes` over the requests in flight. */
+  #expectedReplyBytes = 0;
   /** Undefined until the first request that is ordered by slot. */
   #slots: SlotOrder | undefined;
   /** Whether the requests in flight are ordered by slot. */
@@ -63,9 +70,18 @@ export class ShardOrder {
     return this.#unorderedWrites > 0;
   }
 
-  /** Whether the latest replies to reads were small enough for a logged read. */
-  get expectsSmallReplies(): boolean {
-    return this.#readWindow.estimatedReplyBytes <= LOGGED_READ_REPLY_BYTES_MAX;
+  /** Whether the latest replies, and the latest uses of this command, were within the limits of a logged read. */
+  expectsCheapRead(request: InFlightRequest): boolean {
+    return (
+      this.#readWindow.estimatedReplyBytes <= LOGGED_READ_REPLY_BYTES_MAX &&
+      this.#readCosts?.isOverLimits(request) !== true
+    );
+  }
+
+  /** Records that a read has exceeded the limits of a logged read. */
+  onCostlyRead(request: InFlightRequest): void {
+    this.#readCosts ??= new ReadCosts();
+    this.#readCosts.onOverLimits(request);
   }
 
   hasWritesTo(group: GroupId): boolean {
@@ -101,13 +117,16 @@ export class ShardOrder {
     if (hasRequestsElsewhere) {
       if (isOrdered) return "ordered";
       if (excludesAllShards(request)) return "cross_shard";
+      if (this.#excludingAll > 0 && !spansShards(group)) return "cross_shard";
       if (this.#barriers > 0 && group !== this.#barrierGroup)
         return spansShards(this.#barrierGroup) ? "cross_shard" : "script";
       if (group !== (this.#answeredBarrierGroup ?? group)) return "script";
     }
     if (this.#diverted > 0 && request.isUnorderedWrite) return "other";
     if ((isLogged ? reads : logged) > 0) return "read_write";
-    return isWrite || this.#readWindow.mayStart ? undefined : "other";
+    if (isWrite) return undefined;
+    const isSessionFull = isLogged && this.#expectedReplyBytes >= LOGGED_REPLY_BYTES_MAX;
+    return this.#readWindow.mayStart && !isSessionFull ? undefined : "other";
   }
 
   /** A request that is ordered by slot and one that is not would miss their conflict, so they never overlap. */
@@ -124,13 +143,21 @@ export class ShardOrder {
   /** Records that a request is sent to its shard. For a read, this may be a repetition. */
   started(request: InFlightRequest): void {
     this.#count(request, 1);
-    if (!request.isWrite) this.#readWindow.started();
+    if (request.isWrite) return;
+    this.#readWindow.started();
+    request.expectedReplyBytes = request.isLogged ? (this.#readCosts?.expectedReplyBytes(request) ?? 0) : 0;
+    this.#expectedReplyBytes += request.expectedReplyBytes;
   }
 
   completed(request: InFlightRequest): void {
     this.#count(request, -1);
-    if (!request.isWrite) this.#readWindow.completed(request.reply as Reply);
     if (request.isLogged) this.#slotOrderOf(request)?.count(request, -1);
+    if (request.isWrite) return;
+    const bytes = replyBytes(request.reply as Reply);
+    this.#readWindow.completed(bytes);
+    this.#expectedReplyBytes -= request.expectedReplyBytes;
+    if (bytes > SMALL_REPLY_BYTES) this.#readCosts ??= new ReadCosts();
+    this.#readCosts?.onReply(request, bytes);
   }
 
   /** A read keeps its slots until its reply is encoded, because until then it may be repeated. */
@@ -164,6 +191,19 @@ export class ShardOrder {
     this.#count(request, 1);
   }
 
+  /** Prepares a request that the coordinator has escalated. Unless it `staysLogged`, it becomes an ordinary read. */
+  returnFromCoordinator(request: InFlightRequest, toShard: boolean, staysLogged: boolean): void {
+    this.#count(request, -1);
+    this.#slotOrderOf(request)?.count(request, -1);
+    request.isLogged = staysLogged;
+    if (toShard) {
+      request.group = request.ownGroup;
+      request.hasJoined = false;
+    }
+    this.#slotOrderOf(request)?.count(request, 1);
+    this.#count(request, 1);
+  }
+
   #count(request: InFlightRequest, sign: 1 | -1): void {
     const { group, isWrite, isLogged, isBarrier, hasJoined } = request;
     const at = indexOf(group);
@@ -178,6 +218,7 @@ export class ShardOrder {
     if (group === TO_COORDINATOR && !hasJoined) this.#crossShard += sign;
     if (!isBarrier && !excludesAllShards(request)) return;
     this.#barriers += sign;
+    if (excludesAllShards(request)) this.#excludingAll += sign;
     if (sign > 0) this.#barrierGroup = group;
   }
 

@@ -68,6 +68,10 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     return this.#onlyCommand?.args ?? super.clientArgs;
   }
 
+  get queuedCount(): number {
+    return this.#queue.length;
+  }
+
   /** A client's own transaction also has MULTI and EXEC. */
   override get commandCount(): number {
     return this.#queue.length + (this.isRound ? 0 : 2);

@@ -172,6 +172,10 @@ export class Transactions implements TransactionState {
     return this.#watches.keys;
   }
 
+  get hasLocalCommands(): boolean {
+    return this.#multi?.queue.some(isLocal) === true;
+  }
+
   get hasWatchOnLeader(): boolean {
     return this.#watches.partsOnLeaders > 0;
   }

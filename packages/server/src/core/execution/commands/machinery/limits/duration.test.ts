@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { latin1Bytes } from "../../../../base/index.ts";
-import { commandByName, commandsByOpcode, loggedReadOf } from "../../table.ts";
+import { commandByName } from "../../table.ts";
 import type { CommandSpec } from "../../types.ts";
 import { mayBeLong } from "./duration.ts";
 
@@ -30,10 +30,4 @@ test.each([
   ["DELEX k IFEQ v", "DELEX k IFDNE 0123456789abcdef"],
 ])("%s is short, and %s may be long", (short, long) => {
   expect([isLong(short), isLong(long)]).toEqual([false, true]);
-});
-
-test("the logged reads are those that replicas of format level 4 can apply", () => {
-  const opcodes = commandsByOpcode.flatMap((spec) => loggedReadOf(spec)?.opcode ?? []);
-  const reads = [1, 4, 11, 15, 26, 68, 69, 74, 75, 303, 304, 308, 309, 343, 344, 409, 432, 433, 454];
-  expect(opcodes).toEqual(reads.map((opcode) => 0x8000 + opcode));
 });

@@ -23,3 +23,15 @@ export const conflictAt = (level: Level): ErrorReply =>
 
 export const isConflict = (reply: Reply): boolean =>
   reply.type === "error" && reply.kind === CONFLICT.kind && reply.text === CONFLICT.text;
+
+/**
+ * Replaces NEEDS_COORDINATOR if a read does not fit the limits of a logged read, and must be repeated as an ordinary
+ * one. Sessions store this reply, so its text never changes.
+ */
+export const READ_OVER_LIMITS: ErrorReply = errorReply(
+  NEEDS_COORDINATOR.kind,
+  "the read exceeds the limits of the log",
+);
+
+export const isReadOverLimits = (reply: Reply): boolean =>
+  reply.type === "error" && reply.kind === READ_OVER_LIMITS.kind && reply.text === READ_OVER_LIMITS.text;

@@ -10,8 +10,8 @@ import type { CommandSpec } from "../../types.ts";
 export const LOGGED_READ_OPCODES_FROM = 0x8000;
 
 /**
- * A shard escalates a logged read whose reply is longer than this, or that needs more work. Both limits decide how
- * entries are applied, so changing them needs a rule.
+ * A shard escalates a logged read whose reply is longer than this, or that needs more work. From level 9 on, the limit
+ * on work also bounds the values that it loads. Both decide how entries are applied, so changing them needs a rule.
  */
 export const LOGGED_READ_REPLY_BYTES_MAX: number = 64 * 1024;
 export const LOGGED_READ_WORK_BYTES_MAX: number = 1024 * 1024;
@@ -38,9 +38,9 @@ export function mayBeLogged(spec: CommandSpec, args: readonly Uint8Array[]): boo
 
 /** Returns the logged form of a command, or undefined if it has none. */
 export function defineLoggedRead(spec: CommandSpec | undefined): CommandSpec | undefined {
-  if (spec?.duration !== "lookup") return undefined;
-  const opcode = spec.opcode + LOGGED_READ_OPCODES_FROM;
-  return { ...spec, opcode, level: firstLevelOf("logsReads"), flags: ["write"] };
+  if (spec === undefined || !hasLoggedForm(spec)) return undefined;
+  const level = Math.max(spec.level, firstLevelOf(spec.duration === "lookup" ? "logsReads" : "logsAnyRead"));
+  return { ...spec, opcode: spec.opcode + LOGGED_READ_OPCODES_FROM, level, flags: ["write"] };
 }
 
 /** `spec` must not be a log operation, whose opcodes are higher still. */

@@ -1,5 +1,6 @@
 import { latin1 } from "../../../../base/index.ts";
 import type { CommandSpec } from "../../types.ts";
+import { isLoggedRead } from "./logged-reads.ts";
 
 /** A relative TTL is counted from the present time. An absolute one is a Unix time. */
 export type TtlKind = "relative" | "absolute";
@@ -18,7 +19,7 @@ const hasWord = (args: readonly Uint8Array[], word: RegExp): boolean =>
  * commands too. It errs toward true: a script may set any TTL, and a value may look like an option.
  */
 export function maySetTtl(kind: TtlKind, spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-  if (!spec.flags.includes("write")) return false;
+  if (!spec.flags.includes("write") || isLoggedRead(spec)) return false;
   if (spec.commandsIn !== undefined)
     return [...spec.commandsIn(args)].some((one) => maySetTtl(kind, one.spec, one.args));
   if (spec.hasUndeclaredKeys === true) return true;
