@@ -15,12 +15,14 @@ export interface KeyWrite {
    */
   readonly needsNotice: boolean;
   /**
-   * The write is a script that declares only another key of the slot. The rule then covers only a write in doubt, which
-   * an abandoned one is once the proxy has closed its own side, unless it has run or was never sent.
+   * The write is a script that declares only another key of the slot. The rule then covers only a write in doubt. That is
+   * one at which its client has timed out, and any other that may still run once the proxy has closed its own side.
    */
   readonly isUndeclared?: boolean;
   readonly sent: number;
   isAcknowledged: boolean;
+  /** The client had waited long for this write, and for no earlier one, when it left. */
+  hasTimedOut?: boolean;
   /** When the write was acknowledged. */
   answered?: number;
   /** The element that an acknowledged pop has returned. */
@@ -38,11 +40,12 @@ export interface KeyHistory {
   readonly judge: (anomaly: "lost write" | "lost order", since: number, until: number) => Verdict;
 }
 
-function mustPrecede({ abandoned, needsNotice, isUndeclared }: KeyWrite, later: KeyWrite): boolean {
+function mustPrecede({ abandoned, needsNotice, isUndeclared, hasTimedOut }: KeyWrite, later: KeyWrite): boolean {
   if (abandoned === undefined) return false;
-  if (isUndeclared === true || later.isUndeclared === true)
+  const isAnyUndeclared = isUndeclared === true || later.isUndeclared === true;
+  if (isAnyUndeclared && hasTimedOut !== true)
     return later.sent > Math.max(abandoned.noticed, abandoned.finished ?? Number.POSITIVE_INFINITY);
-  return later.sent > (needsNotice || later.needsNotice ? abandoned.noticed : abandoned.closed);
+  return later.sent > (needsNotice || later.needsNotice || isAnyUndeclared ? abandoned.noticed : abandoned.closed);
 }
 
 /** Checks that no write took effect twice, was lost, or took effect after one that was sent after its client had left. */

@@ -268,7 +268,8 @@ function unobservedPartsOf(context: CommandContext) {
   const { scripts, slices, history, suspension, fencing } = context;
   const idleSecondsOf = (key: Uint8Array): number | undefined => context.idleSecondsOf?.(key);
   const setTouchesKeys = (touches: boolean): void => context.setTouchesKeys?.(touches);
-  return { scripts, slices, history, suspension, fencing, idleSecondsOf, setTouchesKeys };
+  const setLookupCounts = (hits: number, misses: number): void => context.setLookupCounts?.(hits, misses);
+  return { scripts, slices, history, suspension, fencing, idleSecondsOf, setTouchesKeys, setLookupCounts };
 }
 
 /** The message kinds, by the first byte of the message (docs/formats/messages.md). */

@@ -8,7 +8,9 @@ const KEYS = Array.from({ length: 60 }, (_, at) => `key${at}`);
 const many = (count: number, line: Line): Line[] => Array.from({ length: count }, () => line);
 const increment = (key: string): Line => ["EVAL", "return redis.call('incr', KEYS[1])", "1", key];
 const setUndeclared = (key: string, value: string, ...declared: string[]): Line => [
-  ...["EVAL", `return redis.call('set', '${key}', '${value}')`, `${declared.length}`],
+  "EVAL",
+  `return redis.call('set', '${key}', '${value}')`,
+  `${declared.length}`,
   ...declared,
 ];
 
@@ -157,7 +159,9 @@ test.each(["FLUSHDB", "FLUSHALL", "SWAPDB 0 1"])("a connected client's %s holds 
 test("changes of functions stay in order, and hold up no key", () => {
   const { run, site, client, other } = start();
   const load = (value: string): Line => [
-    ...["FUNCTION", "LOAD", "REPLACE"],
+    "FUNCTION",
+    "LOAD",
+    "REPLACE",
     `#!lua name=lib\nredis.register_function('f', function() return '${value}' end)`,
   ];
   const zombie = site.delayRequest("'old'", () => client.send(load("old")));

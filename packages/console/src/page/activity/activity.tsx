@@ -63,14 +63,20 @@ function List({ title, note, loaded: { value, error }, columns, minor, empty, ro
 
 function HotKeys({ cluster }: { readonly cluster: ClusterView | undefined }) {
   const loaded = useReports("hotKeys", POLL_MS);
-  const keys = (loaded.value?.reports ?? []).flatMap(({ node, report }) => report.map((one) => ({ ...one, node })));
+  const reported = (loaded.value?.reports ?? []).flatMap(({ report }) => report);
+  // A key's leader and the coordinator each report the commands that they have run.
+  const keys = new Map<string, (typeof reported)[number]>();
+  for (const one of reported) {
+    const name = `${one.database} ${one.slot} ${one.key}`;
+    keys.set(name, { ...one, commandsPerSecond: one.commandsPerSecond + (keys.get(name)?.commandsPerSecond ?? 0) });
+  }
   const shardOf = (slot: number): number | undefined =>
     cluster?.groups.find(({ slots }) => slots.some(({ from, to }) => from <= slot && slot <= to))?.group;
-  const rows = keys
+  const rows = [...keys.values()]
     .sort((left, right) => right.commandsPerSecond - left.commandsPerSecond)
     .slice(0, ROWS_MAX)
-    .map(({ node, database, slot, key, isTruncated, commandsPerSecond }) => (
-      <tr key={`${node} ${database} ${slot} ${key}`}>
+    .map(({ database, slot, key, isTruncated, commandsPerSecond }) => (
+      <tr key={`${database} ${slot} ${key}`}>
         <td class="mono wide" title={shown(key)}>
           {isTruncated ? (
             <Marked text={`${shown(key)}…`} />

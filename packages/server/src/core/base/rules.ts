@@ -347,6 +347,8 @@ const FIRST_LEVELS = {
   // Level 9: pipelines
   /** Any read for which `mayBeLogged` holds may be logged, within the limits of a logged read. */
   logsAnyRead: 9,
+  /** The coordinator reports its commands to the shards' leaders, for the statistics of slots. */
+  reportsCoordinatorLoad: 9,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

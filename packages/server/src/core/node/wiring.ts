@@ -225,6 +225,13 @@ const wireHealthMonitors = (
 const wireBootstrapBarrier = ({ self, env, levels }: NodeOptions, map: LocalMap): BootstrapBarrier =>
   new BootstrapBarrier(self.id, map, env, (excluded) => levels.raise(levels.minPeerLevel, excluded));
 
+/** The coordinator is constructed before the host. */
+const hostPartsOf = (host: () => ReplicaHost) => ({
+  scripts: () => host().scripts,
+  replyGate: () => host().replyGate,
+  statistics: host,
+});
+
 const coordinatorOptionsOf = (options: NodeOptions) => ({
   commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
   moveLimits: options.moveLimits,
@@ -275,8 +282,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...withPeers,
     saturation,
     requests: () => routing,
-    scripts: () => host.scripts,
-    replyGate: () => host.replyGate,
+    ...hostPartsOf(() => host),
     subscriberCounter: () => cluster.pubsub.counter,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     ...coordinatorOptionsOf(options),

@@ -244,8 +244,8 @@ export class Client implements ProxyClient, Caller {
     const waitedMs = Math.round(this.waitedMs);
     const isTimeout = waitedMs >= TIMEOUT_MS_MIN;
     this.#hasTimedOut = isTimeout || this.input.taken[0]?.kind === "blocking";
-    if (!isTimeout) this.halfClosedMs = env.monotonicMs();
-    else if (this.mustFinish) this.writes.claimAsInDoubt();
+    if (isTimeout) this.writes.claimAsInDoubt();
+    else this.halfClosedMs = env.monotonicMs();
     // Its handshake or search would only delay those of the clients that are still there, until they time out too.
     const delaysOthers = this.upstream.state === undefined || this.input.taken.some(isSearch);
     this.#isAbandoned = isTimeout && delaysOthers && this.input.footprint() === undefined;

@@ -87,6 +87,22 @@ export class SharedConnections {
     return waits;
   }
 
+  get site(): ProxiedSite {
+    return this.#run.site;
+  }
+
+  /** Creates the values of one use of the case. Returns the function that pipelines it between the other lines. */
+  prepareOnce(route: Route, mixed: Case, before: readonly string[], after: readonly string[]): () => void {
+    const run = this.#run;
+    const client = route === "directly" ? run.site.direct(run.node) : run.connect();
+    const commands = this.#prepare(mixed, 1).flat();
+    checked(client.ask(...FIRST_COMMANDS));
+    return () => {
+      client.ask(...before, ...commands, ...after);
+      client.events!.onClose();
+    };
+  }
+
   /** Returns uses of the case, and creates their values. */
   #prepare({ commands }: Case, length: number): Pipeline[] {
     const uses = Array.from({ length }, () => {

@@ -99,6 +99,10 @@ export class ImpatientClient {
     const [delayMs, isReset] = [this.#random.pick(CLOSE_DELAYS_MS), this.#random.chance(0.3)];
     const names = this.#open.map(({ write }) => write.name).join();
     this.#trace(`abandons ${names}, and its ${isReset ? "reset" : "end"} takes up to ${delayMs} ms`);
+    const [first] = this.#open;
+    // A blocked client is not waiting for the proxy.
+    if (first !== undefined && !this.#isSelecting && !first.write.needsNotice)
+      first.write.hasTimedOut = connection.hasTimedOut;
     const abandoned = connection.close(delayMs, isReset);
     for (const { write } of this.#open) write.abandoned = abandoned;
     const requests = this.#open.map(({ request }) => request);

@@ -8,6 +8,8 @@ const REPLY_MS = 0.05;
  * have to run all writes on a key one after the other.
  */
 const OVERDUE_MS = 200;
+/** A proxy takes a close after 200 ms for a timeout, but counts that time in ticks. */
+const TIMEOUT_MS = 260;
 
 /**
  * A connection to a proxy on the client's own host. The bytes of all such connections reach the proxy in the order in
@@ -47,6 +49,10 @@ export class LocalConnection {
     process.run(() => {
       this.#served = proxy.accept({ ...socket, write, close, destroy: close });
     });
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#proxy.world.nowMs - this.#activeMs >= TIMEOUT_MS;
   }
 
   send(bytes: Uint8Array): void {

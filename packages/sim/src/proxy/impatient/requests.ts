@@ -21,7 +21,7 @@ export interface Request {
 export const SEPARATOR = ",";
 const PIPELINE_MAX = 4;
 const SCRIPT = "for _, key in ipairs(KEYS) do redis.call('append', key, ARGV[1]) end return 1";
-const UNDECLARED_SCRIPT = "return redis.call('append', ARGV[2], ARGV[1])";
+const UNDECLARED_SCRIPT = "return redis.call(unpack(ARGV))";
 
 export const keysOf = (name: string): Keys => ({
   logs: [`{left:${name}}a`, `{left:${name}}b`, `{far:${name}}c`],
@@ -36,6 +36,17 @@ export const addTo = (key: string): Request => ({
   commands: (name) => [isStack(key) ? ["rpush", key, name] : ["append", key, name + SEPARATOR]],
 });
 
+/** The script declares only another key of the slot. */
+export const addUndeclared = (key: string): Request => ({
+  kind: "script with an undeclared key",
+  keys: [key],
+  isUndeclared: true,
+  commands: (name) =>
+    addTo(key)
+      .commands(name)
+      .map((write) => ["eval", UNDECLARED_SCRIPT, "1", `${key}:${name}`, ...write]),
+});
+
 function drawRequest(random: Random, { logs, stack }: Keys): Request {
   const [first, second, far] = logs;
   const keys = random.pick([[first], [first, second], [second, first], [far, first]]);
@@ -48,12 +59,7 @@ function drawRequest(random: Random, { logs, stack }: Keys): Request {
       commands: (name) => [["multi"], ...keys.flatMap((key) => addTo(key).commands(name)), ["exec"]],
     },
     { kind: "script", keys, commands: (name) => [["eval", SCRIPT, `${keys.length}`, ...keys, name + SEPARATOR]] },
-    {
-      kind: "script with an undeclared key",
-      keys: [first],
-      isUndeclared: true,
-      commands: (name) => [["eval", UNDECLARED_SCRIPT, "1", second, name + SEPARATOR, first]],
-    },
+    addUndeclared(first),
   ]);
 }
 

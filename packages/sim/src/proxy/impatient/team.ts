@@ -2,7 +2,7 @@ import type { KeyWrite } from "../../checkers/index.ts";
 import type { Random } from "../../world/index.ts";
 import type { SimProxy } from "../sim-proxy.ts";
 import { ImpatientClient, type Peers } from "./client.ts";
-import { addTo, drawPipeline, keysOf, type Request } from "./requests.ts";
+import { addTo, addUndeclared, drawPipeline, keysOf, type Request } from "./requests.ts";
 
 const CLIENTS = 3;
 const RESENDS_MAX = 2;
@@ -67,6 +67,9 @@ export class Team implements Peers {
 
   /** A client that is already connected has the best chance to overtake an abandoned write. */
   onAbandoned(requests: readonly Request[]): void {
-    if (this.#random.chance(0.6)) this.#send([addTo(this.#random.pick(requests.flatMap(({ keys }) => keys)))], 0);
+    const random = this.#random;
+    const keys = requests.flatMap((request) => request.keys);
+    if (random.chance(0.6)) this.#send([addTo(random.pick(keys))], 0);
+    if (random.chance(0.6)) this.#send([addUndeclared(random.pick(requests[0]?.keys ?? keys))], 0);
   }
 }

@@ -113,6 +113,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
   abandonSpeculation?(): void;
   /** Reports that a transaction or script has buffered its first change of some key. */
   noteBufferedKey?(): void;
+  /** A transaction that commits reports the lookups of its reads, for `keyspace_hits` and `keyspace_misses`. */
+  setLookupCounts?(hits: number, misses: number): void;
   /**
    * A script calls this before each command with the flag `denyoom`. If it returns false, the disk is nearly full, and
    * the handler must abort.
@@ -338,6 +340,8 @@ export interface TransactionBody extends Iterable<QueuedCommand> {
 /** A context that buffers the writes of a transaction and shows them to its later commands. */
 export interface TransactionRows extends CommandContext {
   readonly changes: Iterable<RowChange>;
+  /** While this is set, lookups count as keyspace hits and misses. */
+  countsLookups: boolean;
   /** Applies the buffered writes to the underlying context. */
   commit(): void;
 }

@@ -377,10 +377,13 @@ export class CrossShardBatch {
     this.rows.writtenBytes += events?.bytes ?? 0;
     const effects = this.#scriptRunner.ran ? this.#scriptRunner.commit() : NO_EFFECTS;
     if (events !== undefined && events.dropped > 0) this.#deps.scripts.events?.send([], events.dropped);
+    const hasReads = isExec(request.spec) || !isWrite(request.spec) || isLoggedRead(request.spec);
     return {
       reply,
       effects,
       events: events?.list,
+      keyHits: hasReads ? this.context.keyHits : 0,
+      keyMisses: hasReads ? this.context.keyMisses : 0,
       growingShards: running.addsData ? [...running.writtenShards] : NO_SHARDS,
       validUntilMs: running.validUntilMs,
       hasSeenExpiry: running.hasSeenExpiry,

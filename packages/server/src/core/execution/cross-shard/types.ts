@@ -31,6 +31,9 @@ export interface RequestResult {
   /** What scripts have published and logged. These effects must wait until the batch has committed. */
   readonly effects: readonly ScriptEffect[];
   readonly events?: readonly KeyEvent[] | undefined;
+  /** The share of its reads in `keyspace_hits` and `keyspace_misses`. */
+  readonly keyHits?: number;
+  readonly keyMisses?: number;
   /** The shards in which the request has changed keys, if it has run a command that may add data. */
   readonly growingShards: readonly GroupId[];
   /**

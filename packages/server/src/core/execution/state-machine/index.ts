@@ -155,6 +155,7 @@ export {
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
+  SLOT_LOAD,
   SLOT_STATS,
   SNAPSHOT_FLUSH,
   SNAPSHOT_OPEN,
@@ -195,7 +196,14 @@ export { SLOTS_ROW, SlotOwnership } from "./moves/ownership.ts";
 export * from "./moves/recovery-format.ts";
 export { SEAL_CODEC } from "./moves/seal.ts";
 export { RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
-export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
+export {
+  decodeSlotLoads,
+  decodeSlotStats,
+  encodeSlotLoads,
+  encodeSlotStats,
+  type SlotLoadReport,
+  type SlotStats,
+} from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
 export { type ChangeObserver, NO_WRITER, type WriterId } from "./notifications/change-observer.ts";

@@ -27,6 +27,7 @@ import {
   slotFor,
 } from "../commands/index.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
+import { decodeSlotLoads } from "./moves/slot-stats.ts";
 import { Opcode } from "./opcodes.ts";
 import { SNAPSHOT_READ_CODEC } from "./reads/cluster-snapshot-format.ts";
 import { INDEX_STATE, INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./reads/search-reads.ts";
@@ -67,6 +68,8 @@ export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
  * WITHOUT_SIZES as the second argument, their `diskBytes` are not measured, and are 0.
  */
 export const SLOT_STATS: CommandSpec = { ...read("slots.stats", Opcode.slotStats), level: 3 };
+/** Adds the coordinator's counts (`encodeSlotLoads`) to the statistics of slots. */
+export const SLOT_LOAD: CommandSpec = { ...read("slots.load", Opcode.slotLoad), level: 9 };
 
 /** Returns pinned rows of a cluster snapshot (`reads/cluster-snapshot-format.ts`). */
 export const SNAPSHOT_READ: CommandSpec = { ...read("snapshot.read", Opcode.snapshotRead), level: 3 };
@@ -80,6 +83,7 @@ const KEY_READS = [
   SNAPSHOT_FLUSH,
   SNAPSHOT_OPEN,
   SLOT_STATS,
+  SLOT_LOAD,
   EXPORT_ROWS,
   KEY_SCAN,
   SHARD_KEYS,
@@ -179,6 +183,7 @@ export function decodeKeyScanRequest(args: readonly Uint8Array[]): KeyScanReques
 export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === SLOT_STATS)
     return args[0]?.length === 2 && (args.length === 1 || (args.length === 2 && args[1]?.length === 0));
+  if (spec === SLOT_LOAD) return args.length === 1 && decodeSlotLoads(args[0] as Uint8Array) !== undefined;
   if (spec === SNAPSHOT_OPEN || spec === INDEX_STATUS) return args.length === 1;
   if (spec === INDEX_STATE) return args.length === 0;
   if (spec === SEARCH) return args.length > 2 && tryDecode(SEARCH_REQUEST_CODEC, args[0] as Uint8Array) !== undefined;

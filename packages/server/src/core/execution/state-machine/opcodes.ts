@@ -121,12 +121,14 @@ const OtherOpcode = {
   search: 0xff1b,
   indexStatus: 0xff1c,
   indexState: 0xff1d,
+  /** Reports the commands that the coordinator has run. It needs level 9. */
+  slotLoad: 0xff1e,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.indexState;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.slotLoad;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 

@@ -144,7 +144,7 @@ export class PendingWrites {
     if (this.#abandonedBytes === undefined) this.#abandon();
   }
 
-  /** The client has timed out with a write in flight. That is in doubt from now on, and not only once it is dropped. */
+  /** The client has timed out. The writes of its job are in doubt from now on, and not only once they are dropped. */
   claimAsInDoubt(): void {
     this.#setJobClaim(this.#shared.order.claimInDoubt(this, this.#inputStamp, this.#input.taken));
   }

@@ -107,7 +107,7 @@ export class Doubts {
     for (const [slot, shard] of before.entries())
       if (shard !== this.#shardOf(slot)) targets.set(shard, (targets.get(shard) ?? new Set()).add(this.#shardOf(slot)));
     for (const [claim, doubt] of this.#doubts)
-      for (const [area, hasScript] of [...doubt.areas]) {
+      for (const [area, hasScript] of new Map(doubt.areas)) {
         const shards = area === UNKNOWN_SHARD ? [this.#shardOf(doubt.slot)] : targets.get(area);
         for (const shard of shards ?? []) this.#cover(claim, doubt, shard, hasScript);
       }

@@ -17,6 +17,7 @@ import { ClusterSnapshotTaker } from "./cluster-snapshot-taker.ts";
 import { CommitBarrier } from "./commit-barrier.ts";
 import { CommitProposal } from "./commit-proposal.ts";
 import { FetchPolicy } from "./fetch-policy.ts";
+import { LoadReporter } from "./load-reporter.ts";
 import { MapUpdater } from "./map-updater.ts";
 import { Participants } from "./participants.ts";
 import { ReadValidator } from "./read-validator.ts";
@@ -70,6 +71,7 @@ export class BatchLoop {
   readonly #tasks: readonly TaskRunner[];
   readonly #fetchPolicy: FetchPolicy;
   readonly #validator: ReadValidator;
+  readonly #load: LoadReporter;
   #batchCounter: number = counterStart("cross-shard batch", 20);
   /** The lower bound for the next batch's time. It is dropped when it turns out to be far ahead of the clocks. */
   #timeMs = 0;
@@ -95,6 +97,7 @@ export class BatchLoop {
     this.#shards = shards;
     this.#fetchPolicy = new FetchPolicy(shards, deps.skipsFetchesEagerly);
     this.#validator = new ReadValidator(shards);
+    this.#load = new LoadReporter(deps);
     this.#batchDeps = {
       env,
       shards,
@@ -153,6 +156,7 @@ export class BatchLoop {
   }
 
   tick(): void {
+    this.#load.tick(rulesAt(this.replica.stateMachine.level).reportsCoordinatorLoad);
     this.#shards.tick();
     this.#proposal?.propose();
     this.#mapUpdater.update();
@@ -282,7 +286,7 @@ export class BatchLoop {
     const mayOverlap = rulesAt(batch.context.level).overlapsBatches && !batch.wholeKeyspace.isLocked;
     this.#batchDeps.escalatedPipelines.record(requests, batch.results);
     this.#shards.finish(shardsToFinish, id, cacheWrites(this.#batchDeps, batch), mayOverlap);
-    this.#countBatch(requests);
+    this.#countBatch(requests, batch.results);
   }
 
   #replyToReads(id: BatchId, { batch }: BatchAttempt, requests: readonly QueuedRequest[]): void {
@@ -290,11 +294,12 @@ export class BatchLoop {
     this.#queue.remove(requests);
     // No shard holds locks, but the shards that are down are asked whether they are back.
     this.#shards.finish([], id);
-    this.#countBatch(requests);
+    this.#countBatch(requests, batch.results);
     for (const [at, { request }] of requests.entries()) request.complete((batch.results[at] as RequestResult).reply);
   }
 
-  #countBatch(requests: readonly QueuedRequest[]): void {
+  #countBatch(requests: readonly QueuedRequest[], results: readonly RequestResult[]): void {
+    for (const [at, queued] of requests.entries()) this.#load.count(queued, results[at] as RequestResult);
     const counts = this.#counts;
     counts.batches += 1;
     counts.requests += requests.length;

@@ -4,7 +4,7 @@ import { type ErrorReply, type Reply, type SubscriberQuery } from "../../executi
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
 import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
-import type { MoveLimits, PendingRequest, Replica, ReplyGate, Request } from "../replica/index.ts";
+import type { MoveLimits, PendingRequest, Replica, ReplyGate, Request, SlotLoad } from "../replica/index.ts";
 import type { CoordinatorSaturation } from "./saturation.ts";
 
 /** What the coordinator needs of its node. */
@@ -39,6 +39,10 @@ export interface CoordinatorDependencies {
   readonly dataSize?: { readonly isFull: boolean };
   /** Says whether a shard is known to have search indexes. */
   readonly hints?: { hasIndexes(group: GroupId): boolean };
+  statistics?(): {
+    readonly slotLoad: Pick<SlotLoad, "countKey">;
+    readonly keyspaceCounts: { hits: number; misses: number };
+  };
   readonly saturation?: CoordinatorSaturation;
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */

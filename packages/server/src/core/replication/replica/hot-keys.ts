@@ -63,7 +63,7 @@ export class HotKeys {
       .find((arg) => arg.length <= KEY_BYTES_MAX && keySlot(arg) === hashSlotOf(slot));
     if (bytes === undefined) return;
     const key = latin1(bytes.subarray(0, KEY_BYTES_KEPT));
-    const name = `${slot} ${key}`;
+    const name = `${databaseOf(slot)} ${hashSlotOf(slot)} ${key}`;
     const counted = this.#current.get(name);
     if (counted !== undefined) {
       counted.commands += weight;

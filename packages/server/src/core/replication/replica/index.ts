@@ -52,6 +52,7 @@ export {
   PINNED_SNAPSHOTS_MAX,
   SNAPSHOT_LEASE_MS,
 } from "./cluster-snapshot-pins.ts";
+export { CommandCounter } from "./command-counter.ts";
 export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.ts";
 export type { HotKey } from "./hot-keys.ts";
 export { LogHistory } from "./log-history.ts";

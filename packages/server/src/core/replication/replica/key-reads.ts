@@ -30,6 +30,7 @@ import {
 import {
   decodeKeyScanRequest,
   decodeLastSlot,
+  decodeSlotLoads,
   EXPORT_ROWS,
   encodeDatabaseCounts,
   encodeKeyScanReply,
@@ -44,6 +45,7 @@ import {
   RANDOM_KEY,
   SEARCH,
   SHARD_KEYS,
+  SLOT_LOAD,
   SLOT_STATS,
   SNAPSHOT_FLUSH,
   SNAPSHOT_READ,
@@ -133,6 +135,10 @@ export class KeyReads {
       return readSlotStats(this.#node, this.#replica, { ...range, withSizes: args.length === 1 }, (reply) =>
         done(reply, false),
       );
+    }
+    if (spec === SLOT_LOAD) {
+      this.#node.slotLoad.addReports(decodeSlotLoads(args[0] as Uint8Array) ?? []);
+      return done(OK, false);
     }
     if (spec === SNAPSHOT_FLUSH) return this.#node.store.flush(() => done(OK, false));
     if (spec === SNAPSHOT_READ) {

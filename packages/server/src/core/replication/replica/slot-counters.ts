@@ -37,6 +37,14 @@ export class SlotCounters {
     this.#buffer(slot, BYTES_OUT, bytes);
   }
 
+  add(slot: Slot, { commands, bytesIn, bytesOut }: SlotCounts): void {
+    const [table, at] = [this.#table, slot * FIELDS];
+    (table[at + COMMANDS] as number) += commands;
+    (table[at + RECENT_COMMANDS] as number) += commands;
+    (table[at + BYTES_IN] as number) += bytesIn;
+    (table[at + BYTES_OUT] as number) += bytesOut;
+  }
+
   #buffer(slot: Slot, field: number, bytes: number): void {
     const at = this.#buffered;
     this.#indexes[at] = (slot & (SLOT_COUNT - 1)) * FIELDS + field;

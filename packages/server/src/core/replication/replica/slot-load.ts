@@ -1,30 +1,31 @@
 import { hasMultiSlotFlag, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
-import { bulkLength, type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
-import { isClientCommand } from "../../execution/state-machine/index.ts";
+import type { Reply } from "../../execution/commands/index.ts";
+import { isClientCommand, type SlotLoadReport } from "../../execution/state-machine/index.ts";
+import { CommandCounter, type CountedRequest } from "./command-counter.ts";
 import { type HotKey, HotKeys } from "./hot-keys.ts";
 import { SlotCounters, type SlotCounts } from "./slot-counters.ts";
 
-/** The approximate overhead of a string in RESP. It also serves as the size of a short reply such as OK. */
-const FRAMING_BYTES = 6;
 /** Recent commands lose half their weight in this time. */
 const HALF_LIFE_MS = 15_000;
 const DECAY_INTERVAL_MS = 5_000;
 /** Commands are counted per key for this long after each call of `hotKeys`. */
 const HOT_KEYS_MS = 15_000;
 
-interface Request {
-  readonly spec: Pick<CommandSpec, "name" | "opcode">;
-  readonly slot: Slot;
-}
-
 /**
- * Counts the clients' commands that this node has run as the leader of a shard, by the slot of their first key. The
- * counts are not replicated, so they begin again at a new leader.
+ * Counts the clients' commands that this node has run as the leader of a shard, and those that the coordinator has
+ * reported for its slots. The counts are not replicated, so they begin again at a new leader.
  */
 export class SlotLoad {
   /** The requests with keys in several slots. With more shards, they could cross shards. */
   multiSlotRequests = 0;
   readonly #counters: SlotCounters = new SlotCounters();
+  readonly #commands: CommandCounter = new CommandCounter({
+    addCommand: (slot, bytes, args) => {
+      this.#counters.addRequest(slot, bytes);
+      this.countKey(slot, args);
+    },
+    addReply: (slot, bytes) => this.#counters.addReply(slot, bytes),
+  });
   /**
    * The time over which commands were counted, as of the last decay. It is the divisor of `commandsPerSecond`, so it
    * decays by the same factor as the counts.
@@ -34,24 +35,24 @@ export class SlotLoad {
   #hotKeys: HotKeys | undefined = undefined;
   #hotKeysUntilMs = 0;
 
-  countRequest({ spec, slot }: Request, args: readonly Uint8Array[]): void {
-    if (!isClientCommand(spec.opcode)) return;
-    let bytes = spec.name.length + FRAMING_BYTES * (args.length + 2);
-    for (let i = 0; i < args.length; i += 1) bytes += (args[i] as Uint8Array).length;
-    this.#counters.addRequest(slot, bytes);
+  countRequest(request: CountedRequest, args: readonly Uint8Array[]): void {
+    const { spec, slot } = request;
     // WATCH has the flag even with one key.
-    if (hasMultiSlotFlag(slot) && spec.name !== "watch") this.multiSlotRequests += 1;
-    // The arguments of EXEC are encoded commands, not keys.
-    if (this.#hotKeys !== undefined && spec.name !== "exec") this.#hotKeys.count(slot, args);
+    if (hasMultiSlotFlag(slot) && isClientCommand(spec.opcode) && spec.name !== "watch") this.multiSlotRequests += 1;
+    this.#commands.countRequest(request, args);
   }
 
-  countReply({ spec, slot }: Request, reply: Reply): void {
-    if (!isClientCommand(spec.opcode)) return;
-    const { type } = reply;
-    let bytes = FRAMING_BYTES;
-    if (type === "bulk") bytes += bulkLength(reply);
-    else if (type !== "simple" && type !== "integer" && type !== "nil") bytes = replyBytes(reply);
-    this.#counters.addReply(slot, bytes);
+  countReply(request: CountedRequest, reply: Reply): void {
+    this.#commands.countReply(request, reply);
+  }
+
+  /** Counts a command only for the hot keys. */
+  countKey(slot: Slot, args: readonly Uint8Array[]): void {
+    this.#hotKeys?.count(slot, args);
+  }
+
+  addReports(reports: readonly SlotLoadReport[]): void {
+    for (const report of reports) this.#counters.add(report.slot, report);
   }
 
   tick(nowMs: number): void {

@@ -258,6 +258,11 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     this.#retainedValues = undefined;
   }
 
+  setLookupCounts(hits: number, misses: number): void {
+    this.keyHits = hits;
+    this.keyMisses = misses;
+  }
+
   /** Tells WATCH and client-side caching of a key that was created and deleted without ever being stored. */
   protected reportTemporaryKey(slot: Slot, key: Uint8Array): void {
     this.history?.stored(slot, key);

@@ -96,6 +96,10 @@ export class CommandRunner {
     this.workBytes += context.limits.workBytesMax - context.workLeft;
     if (reply === ABORTED) return context.resultOfAbort();
     context.pages.borrowed.end(reply);
+    if (isExec(spec) && reply.type === "array" && context.notifier.isProposer) {
+      this.#state.statistics.hits += context.keyHits;
+      this.#state.statistics.misses += context.keyMisses;
+    }
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;

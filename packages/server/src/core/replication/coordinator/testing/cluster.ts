@@ -30,6 +30,7 @@ import {
   FETCH,
   Opcode,
   type SessionHeader,
+  SLOT_LOAD,
   SLOT_STATS,
   VALIDATE,
 } from "../../../execution/state-machine/index.ts";
@@ -146,7 +147,8 @@ export class TestCluster {
       },
       replicas: new Map([[own.group, replica]]),
       requests: () => ({
-        route: send,
+        // The tests count and deliver the messages of the protocol, to which the reports of load do not belong.
+        route: (...message: Parameters<typeof send>) => (message[1].spec === SLOT_LOAD ? undefined : send(...message)),
         reroute: (_: GroupId, items: PendingRequest[]) => this.#rerouted.unshift(...items),
         retry: () => undefined,
       }),

@@ -138,14 +138,23 @@ export class Multi {
     this.reservedBytes = 0;
   }
 
-  /** Queues a command for the shard, or returns an error. `keys` is the number of the command's keys. */
-  add(spec: CommandSpec, args: readonly Uint8Array[], location: KeyLocation, keys: number): ErrorReply | undefined {
+  /**
+   * Queues a command for the shard, or returns an error. `keys` is the number of the command's keys. `sent` is what the
+   * client has named, for the statistics.
+   */
+  add(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    location: KeyLocation,
+    keys: number,
+    sent: CommandSpec = spec,
+  ): ErrorReply | undefined {
     const { transactionKeysMax } = this.limits;
     this.#keys += keys;
     if (!this.aborted && this.#keys > transactionKeysMax) {
       return err(`the transaction is too large: its commands may name ${transactionKeysMax} keys in total`);
     }
-    const error = this.#reserveAndQueue(args, 0, spec);
+    const error = this.#reserveAndQueue(args, 0, sent);
     if (error !== undefined || this.aborted) return error;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;

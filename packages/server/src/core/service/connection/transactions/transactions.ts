@@ -325,7 +325,7 @@ export class Transactions implements TransactionState {
       this.#client.revokeAccess();
   }
 
-  #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
+  #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[], sent = spec): Reply | undefined {
     let invalid: Reply | undefined;
     try {
       invalid = checkArguments(spec, args, LEVEL_NEWEST, this.#shared.node.requestLimits);
@@ -348,13 +348,13 @@ export class Transactions implements TransactionState {
     multi.addScript(scriptIdOf(spec, args));
     const script = withAclRules(user, spec, args, isReadOnlyFor(this.#client, node), node);
     const keys = declaredKeysOf(spec, args);
-    return multi.add(script?.spec ?? spec, script?.args ?? args, { key: keys[0], slot }, keys.length);
+    return multi.add(script?.spec ?? spec, script?.args ?? args, { key: keys[0], slot }, keys.length, sent);
   }
 
   #queueForAllShards(multi: Multi, sent: CommandSpec, command: ShardCommand | Reply): Reply | undefined {
     if ("type" in command) return this.#queueInvalid(multi, sent, [], command);
     const { count } = multi.encoder;
-    const error = this.#queueForShard(multi, command.spec, command.args);
+    const error = this.#queueForShard(multi, command.spec, command.args, sent);
     if (multi.encoder.count > count) multi.needsCoordinator = true;
     return error;
   }

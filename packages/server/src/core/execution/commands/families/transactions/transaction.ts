@@ -171,6 +171,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     const commandDatabase = database ?? ownDatabase;
     const commandSlot = commandDatabase === undefined ? slot : rows.slotIn(commandDatabase, slot);
     rows.pages.beginCommand?.();
+    rows.countsLookups = !spec.flags.includes("write");
     const reply = runCommand(spec, rows, commandSlot, args, rows.missCount);
     // The command's writes are charged too, and may have exceeded the work limit.
     if (!rows.charge(0)) abortCommand();

@@ -58,6 +58,9 @@ export class Overlay implements TransactionRows {
   bytes = 0;
   /** The memory that the command has been charged for the buffered rows. */
   #chargedBytes = 0;
+  countsLookups = false;
+  #hits = 0;
+  #misses = 0;
 
   constructor(base: CommandContext, owner: "transaction" | "script" = "transaction") {
     this.isScript = owner === "script";
@@ -123,9 +126,16 @@ export class Overlay implements TransactionRows {
 
   get(slot: Slot, key: Uint8Array, isForUpdate = false): Row | null | undefined {
     const changed = this.#changes.find(slot, key);
-    if (changed === undefined) return this.#isCleared(slot) ? null : this.#base.get(slot, key);
+    if (changed === undefined) return this.#counted(this.#isCleared(slot) ? null : this.#base.get(slot, key));
     if (changed.row !== null && !isForUpdate) this.#makeImmutable(changed.row.payload);
-    return changed.row;
+    return this.#counted(changed.row);
+  }
+
+  #counted<Found>(found: Found): Found {
+    if (!this.countsLookups || found === undefined) return found;
+    if (found === null || found === false) this.#misses += 1;
+    else this.#hits += 1;
+    return found;
   }
 
   #makeImmutable(payload: Uint8Array): void {
@@ -134,8 +144,8 @@ export class Overlay implements TransactionRows {
 
   metadata(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
     const changed = this.#changes.find(slot, key);
-    if (changed !== undefined) return changed.row;
-    return this.#isCleared(slot) ? null : this.#base.metadata(slot, key);
+    if (changed !== undefined) return this.#counted(changed.row);
+    return this.#counted(this.#isCleared(slot) ? null : this.#base.metadata(slot, key));
   }
 
   accessCountOf(): undefined {
@@ -152,7 +162,9 @@ export class Overlay implements TransactionRows {
 
   exists(slot: Slot, key: Uint8Array): boolean | undefined {
     const changed = this.#changes.find(slot, key);
-    return changed === undefined ? !this.#isCleared(slot) && this.#base.exists(slot, key) : changed.row !== null;
+    return this.#counted(
+      changed === undefined ? !this.#isCleared(slot) && this.#base.exists(slot, key) : changed.row !== null,
+    );
   }
 
   put(slot: Slot, key: Uint8Array, row: Row): void {
@@ -321,5 +333,6 @@ export class Overlay implements TransactionRows {
     this.pages.commit(changes);
     this.#base.change(changes);
     if (this.events !== undefined) this.#base.events?.append(this.events);
+    if (!this.isScript) this.#base.setLookupCounts?.(this.#hits, this.#misses);
   }
 }
