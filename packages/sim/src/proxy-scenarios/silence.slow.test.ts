@@ -68,6 +68,16 @@ test.each([true, false])("a costly read stays on the lane of a busy leader (it i
   expect(copiesOf(run.site, "costly")).toBe(1);
 });
 
+test("a costly read on the lane of a leader that is cut off waits little longer than a write", () => {
+  const run = new LaneScenario(balancedSite(1));
+  const [reader, writer] = [run.routed(), run.routed()];
+  run.openLanes(reader, "MULTI", "GET k", "EXEC");
+  run.site.scenario.isolate(run.node);
+  reader.send("MULTI", "GET k", "EXEC");
+  expect(writer.ask("INCR n")).toEqual(["1"]);
+  expect(run.timeOf(() => expect(reader.take(3).at(-1)).toBe("[nil]"))).toBeLessThan(150);
+});
+
 test("a costly read leaves a dead lane at once, which is then replaced", () => {
   const run = new LaneScenario(balancedSite(3));
   const client = run.routed();

@@ -133,7 +133,8 @@ export class LaneAccess {
     if (last !== undefined && isError(last) && causeOf(last) === "MOVED")
       upstream.target?.site.choice.current?.probe.hurry();
     if (silentMs > 0) {
-      if (lane.leader.probe.view?.nodeId === upstream.greeted?.nodeId) upstream.earlierSilenceMs = silentMs;
+      const isHome = lane.leader.probe.view?.nodeId === upstream.greeted?.nodeId;
+      if (isHome && lane.silence?.isNodeIdle === false) upstream.earlierSilenceMs = silentMs;
       if (this.#client.abandonIfTimedOut()) return;
     }
     this.#inFlight -= 1;

@@ -71,7 +71,8 @@ export class Watchdog {
     if (silence === undefined || this.#activity !== link.activity || link.isPaused) {
       this.#activity = link.activity;
       this.#silence = new Silence(target.site.peers, target.peer, this.#client.isBlocked, this.#earlierTimeouts);
-      if (silence === undefined && this.#hedges === 0) this.#silence.ms = this.#upstream.earlierSilenceMs;
+      // A node that is cut off still queues a transaction's commands, so those replies do not end the earlier silence.
+      if (this.#hedges === 0) this.#silence.ms = this.#upstream.earlierSilenceMs;
       return;
     }
     silence.tick(elapsedMs, greeted);

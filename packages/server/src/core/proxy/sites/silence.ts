@@ -49,6 +49,11 @@ export class Silence implements ConnectionCheck {
     return this.#node.silentMs < REQUEST_MS_MAX && this.#peers.isBusy(this.#node);
   }
 
+  /** The node has said that it has nothing to do for the connection, so the fault is not the node's. */
+  get isNodeIdle(): boolean {
+    return this.#idleAnswers > 0;
+  }
+
   get isLost(): boolean {
     return this.#idleAnswers >= this.#idleAnswersMax;
   }
@@ -66,7 +71,7 @@ export class Silence implements ConnectionCheck {
     const node = this.#node;
     // A node that completes slow requests is overloaded, and hedges would add to that.
     if (this.ms < SLOW_MS || node.sinceSlowReplyMs < (this.#isWorking ? PATIENCE_MS : HEDGE_AFTER_MS)) return false;
-    if (!isCostly || this.#idleAnswers > 0) return true;
+    if (!isCostly || this.isNodeIdle) return true;
     return !(this.isInProgress && node.isHealthy) && !this.isNodeBusy;
   }
 
