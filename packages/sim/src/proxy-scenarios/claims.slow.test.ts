@@ -1,10 +1,11 @@
 /** How far the proxy's claims reach: whom they hold up, and for how long. */
 
 import { keySlot } from "@sherd/client/protocol";
+import { coordinatorOf } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { type Line, ProxiedSite, ProxyScenario, type TestClient } from "../testing/proxy-scenario.ts";
 
-const KEYS = Array.from({ length: 60 }, (_, at) => `key${at}`);
+const KEYS = Array.from({ length: 80 }, (_, at) => `key${at}`);
 const many = (count: number, line: Line): Line[] => Array.from({ length: count }, () => line);
 const increment = (key: string): Line => ["EVAL", "return redis.call('incr', KEYS[1])", "1", key];
 const setUndeclared = (key: string, value: string, ...declared: string[]): Line => [
@@ -44,47 +45,62 @@ function holdCancellations(site: ProxiedSite): void {
   };
 }
 
-test("while one of five shards has no quorum, clients that time out there hold up no other shard", () => {
-  const { run, site, other, shardOf } = start(5, 5);
-  for (const key of KEYS) other.ask(`INCR ${key}`);
-  const { shards } = run.node.node!.map;
-  const groupsLostWith = (hosts: typeof site.hosts) =>
-    shards.filter(({ group }) => hosts.every(({ node }) => node!.replicaOf(group) !== undefined));
-  const others = site.hosts.filter((host) => host !== run.node);
-  const pairs = others.flatMap((first, at) => others.slice(at + 1).map((second) => [first, second]));
-  const dead = pairs.find((pair) => groupsLostWith(pair).length === 1)!;
-  const lostShard = shards.indexOf(groupsLostWith(dead)[0]!);
-  const lost = KEYS.filter((key) => shardOf(key) === lostShard);
-  const healthy = KEYS.filter((key) => shardOf(key) !== lostShard);
-  for (const host of dead) host.process!.crash("process");
-  run.runFor(3_000);
-  const spare = (): string => healthy.pop()!;
-  const pipelines: Line[][] = [
-    [increment(lost.pop()!)],
-    [increment(lost.pop()!), increment(spare())],
-    [increment(spare()), increment(lost.pop()!)],
-    ["MULTI", `INCR ${lost.pop()}`, `INCR ${spare()}`, "EXEC"],
-    [["FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"]],
-  ];
-  const longestMs = (): number =>
-    Math.max(
-      ...healthy
-        .slice(0, 16)
-        .flatMap((key) => [`INCR ${key}`, increment(key)])
-        .map((line) => run.timeOf(() => expect(other.ask(line)[0]).toMatch(/^\d+$/))),
-    );
-  expect(new Set(healthy.slice(0, 16).map(shardOf)).size).toBe(4);
-  longestMs();
-  for (const lines of pipelines) {
-    const client = run.connect();
-    client.send(...lines);
-    run.runFor(2_000);
-    client.events!.onClose();
-    run.runFor(500);
-    expect([lines, longestMs() < 100]).toEqual([lines, true]);
-  }
-  expect(run.proxy.status.cancellations).toBeGreaterThan(0);
-});
+test.each([false, true])(
+  "timeouts on one of five shards, which has no quorum, hold up no other (coordinator lost: %s)",
+  (isLost) => {
+    const { run, site, other, shardOf } = start(5, 5);
+    for (const key of KEYS) other.ask(`INCR ${key}`);
+    const { shards } = run.node.node!.map;
+    const groupsLostWith = (hosts: typeof site.hosts) =>
+      shards.filter(({ group }) => hosts.every(({ node }) => node!.replicaOf(group) !== undefined));
+    const others = site.hosts.filter((host) => host !== run.node);
+    const pairs = others.flatMap((first, at) => others.slice(at + 1).map((second) => [first, second]));
+    const coordinator = coordinatorOf(run.node.node!.map)!;
+    const losesCoordinator = (hosts: typeof site.hosts) =>
+      hosts.every(({ node }) => node!.replicaOf(coordinator) !== undefined);
+    const dead = pairs.find((pair) => groupsLostWith(pair).length === 1 && losesCoordinator(pair) === isLost)!;
+    const lostShard = shards.indexOf(groupsLostWith(dead)[0]!);
+    const lost = KEYS.filter((key) => shardOf(key) === lostShard);
+    const healthy = KEYS.filter((key) => shardOf(key) !== lostShard);
+    const spare = (): string => healthy.pop()!;
+    const pipelines = (): Line[][] => [
+      [increment(lost.pop()!)],
+      [increment(lost.pop()!), increment(spare())],
+      [increment(spare()), increment(lost.pop()!)],
+      ["MULTI", `INCR ${lost.pop()}`, `INCR ${spare()}`, "EXEC"],
+      [["FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"]],
+    ];
+    const longestMs = (): number =>
+      Math.max(
+        ...healthy
+          .slice(0, 16)
+          .flatMap((key) => [`INCR ${key}`, increment(key)])
+          .map((line) => run.timeOf(() => expect(other.ask(line)[0]).toMatch(/^\d+$/))),
+      );
+    expect(new Set(healthy.slice(0, 16).map(shardOf)).size).toBe(4);
+    // These requests are on their way when the quorum is lost, so they stay in doubt.
+    const early = pipelines().map((lines) => {
+      const client = run.connect();
+      site.delayRequest("SHERD.ONCE", () => client.send(...lines));
+      return client;
+    });
+    for (const host of dead) host.process!.crash("process");
+    run.runFor(240);
+    for (const client of early) client.events!.onClose();
+    run.runFor(4_000);
+    longestMs();
+    expect(longestMs()).toBeLessThan(100);
+    for (const lines of pipelines()) {
+      const client = run.connect();
+      client.send(...lines);
+      run.runFor(2_000);
+      client.events!.onClose();
+      run.runFor(500);
+      expect([lines, longestMs() < 100]).toEqual([lines, true]);
+    }
+    expect(run.proxy.status.cancellations).toBeGreaterThanOrEqual(3);
+  },
+);
 
 test.each<[string, number, Line[]]>([
   ["fast", 0, many(30_000, "RPUSH queue job-payload-0123456789")],
