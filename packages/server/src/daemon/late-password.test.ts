@@ -1,6 +1,6 @@
 import { RespConnection, RespError } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
-import { utf8 } from "../core/base/index.ts";
+import { bootCounter, utf8 } from "../core/base/index.ts";
 import { startNode } from "./compose.ts";
 import { freePort, HOST, OneNode } from "./testing/one-node.ts";
 import { usersOfSettings } from "./users.ts";
@@ -13,7 +13,7 @@ test("a node that gets its password after users were stored serves no client wit
     const connection = await RespConnection.open({ host: HOST, port: config.addresses.respPort, ...login });
     const reply = await connection.call(command).finally(() => connection.destroy());
     if (reply instanceof RespError) throw new Error(reply.message);
-    return reply;
+    return reply instanceof Uint8Array ? utf8(reply) : reply;
   }
   const open = await startNode(config);
   await open.ready;
@@ -23,7 +23,7 @@ test("a node that gets its password after users were stored serves no client wit
   await open.close();
 
   const users = usersOfSettings({ requirePass: "late" }, expect.unreachable);
-  const node = await startNode({ ...config, bootCounter: config.bootCounter + 1, users });
+  const node = await startNode({ ...config, bootCounter: bootCounter(config.bootCounter + 1), users });
   onTestFinished(() => node.close());
   await node.ready;
   const owner = { password: "late" };
@@ -32,13 +32,13 @@ test("a node that gets its password after users were stored serves no client wit
     await expect(call({}, "GET", "k")).rejects.toThrow("NOAUTH");
     await expect(call({ password: "wrong" }, "GET", "k")).rejects.toThrow("WRONGPASS");
     expect((await fetch(`http://${HOST}:${config.addresses.httpPort}/status`)).status).toBe(401);
-    expect(utf8(await call(owner, "GET", "k"))).toBe("secret");
+    expect(await call(owner, "GET", "k")).toBe("secret");
     expect(problems()).toMatchObject([{ text: expect.stringContaining("ACL SETUSER default >PASSWORD") }]);
   }
   await expectProtected();
   // The setting gives no permission that the cluster's user lacks, and leaves the other users alone.
   await expect(call(owner, "FLUSHALL")).rejects.toThrow("NOPERM");
-  expect(utf8(await call({ username: "app", password: "app-password" }, "GET", "k"))).toBe("secret");
+  expect(await call({ username: "app", password: "app-password" }, "GET", "k")).toBe("secret");
 
   await call(owner, "ACL", "SETUSER", "default", "+@all", ">late");
   expect(problems()).toEqual([]);

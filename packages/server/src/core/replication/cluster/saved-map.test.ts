@@ -2,12 +2,13 @@ import { expect, test } from "vitest";
 import { clusterId, utf8 } from "../../base/index.ts";
 import { decodeMap, emptyMap, encodeMap } from "./map.ts";
 import { SavedMap } from "./saved-map.ts";
+import type { ClusterMap } from "./types.ts";
 
 const PLAN = emptyMap(clusterId("ab".repeat(20)));
 const mapOf = (version: number, lastBackupAtMs: number) => ({ ...PLAN, version, slotlessShards: [], lastBackupAtMs });
 
-function fileOf(map): Uint8Array {
-  let file;
+function fileOf(map: ClusterMap): Uint8Array {
+  let file: Uint8Array = new Uint8Array(0);
   new SavedMap({ readFile: () => undefined, writeFile: (_, bytes) => void (file = bytes) }).onMap(map);
   return file;
 }
@@ -20,7 +21,7 @@ test("a file that begins as one version and ends as another is refused, wherever
     for (const [head, tail] of [
       [older, newer],
       [newer, older],
-    ]) {
+    ] as const) {
       const file = Uint8Array.of(...head.subarray(0, at), ...tail.subarray(at));
       if ([older, newer].some((whole) => utf8(whole) === utf8(file))) continue;
       mixed += 1;
