@@ -22,7 +22,7 @@ test("a node that gets its password after users were stored serves no client wit
   await call({}, "SET", "k", "secret");
   await open.close();
 
-  const users = usersOfSettings({ requirePass: "late" }, expect.unreachable);
+  const users = usersOfSettings({ requirePass: "late" }, expect.unreachable) ?? [];
   const node = await startNode({ ...config, bootCounter: bootCounter(config.bootCounter + 1), users });
   onTestFinished(() => node.close());
   await node.ready;
