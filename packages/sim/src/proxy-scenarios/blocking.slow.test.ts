@@ -124,6 +124,7 @@ test.each<[Line[], string[]]>([
   ],
   [["BZPOPMIN ranks 0"], ["[ranks a 1]"]],
   [["XREAD BLOCK 0 STREAMS s 0"], ["[[s [[1-1 [f v]]]]]"]],
+  [["XREAD BLOCK 0 STREAMS none s $ 0"], ["[[s [[1-1 [f v]]]]]"]],
   [["XREADGROUP GROUP g c BLOCK 0 STREAMS s >"], ["[[s [[1-1 [f v]]]]]"]],
 ])("a client that closes its side behind %j gets what is there, and its pipeline goes on", (lines, replies) => {
   const { run, site, producer } = start(3);

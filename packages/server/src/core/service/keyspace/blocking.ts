@@ -77,6 +77,8 @@ class BlockedClient implements Poller {
   #isOver = false;
   /** A first reply has shown that no key had the wrong type when the client blocked. */
   #hasCheckedTypes = false;
+  /** A probe or an attempt has had its reply. The read that resolves `$` checks the types, but looks for no entries. */
+  #hasLookedForElements = false;
   /** A probe or a command that may find an element is in flight, so a timeout must wait for its reply. */
   #isInFlight = false;
   /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
@@ -173,6 +175,7 @@ class BlockedClient implements Poller {
     this.#execute(this.#spec, args, offer, (reply, isCoordinated) => {
       const isReplaced = this.#meansReplacedKey(reply);
       this.#hasCheckedTypes = true;
+      this.#hasLookedForElements = true;
       // The replaced key may be another one than the offered key.
       if (isReplaced && offer !== undefined && !this.#isOver && args === this.#args && this.#blocking.keys.length > 1)
         return this.#attempt(this.#blocking.from(offer.at, offer.countMax), offer);
@@ -209,6 +212,7 @@ class BlockedClient implements Poller {
 
   /** Continues after a probe or an attempt that has found nothing. */
   #wait(): void {
+    this.#hasLookedForElements = true;
     if (this.#unblocked !== undefined) return this.#finish(this.#unblocked);
     if (this.#hasTimedOut) return this.#finish(NIL_ARRAY);
     if (this.#ownerChanges !== this.#all.node.ownerChanges) this.#dropPolls();
@@ -247,7 +251,7 @@ class BlockedClient implements Poller {
     const send = (): void => {
       if (this.#isOver) return offer?.release();
       this.#unblocked = this.#readOnlyError ?? this.#unblocked;
-      if (this.#unblocked !== undefined && (this.#hasCheckedTypes || this.#unblocked.type === "error")) {
+      if (this.#unblocked !== undefined && (this.#hasLookedForElements || this.#unblocked.type === "error")) {
         offer?.release();
         return this.#finish(this.#unblocked);
       }
