@@ -10,7 +10,7 @@ const TAGS = 4;
 const APPENDS_MAX = 48;
 const PIPELINE_MAX = 24;
 
-type Kind = "get" | "read" | "append" | "mget" | "any";
+type Kind = "get" | "read" | "append" | "longAppend" | "mget" | "any";
 
 /** Each pipeline draws its requests from one of these lists. */
 const MIXES: readonly (readonly Kind[])[] = [
@@ -23,6 +23,7 @@ const MIXES: readonly (readonly Kind[])[] = [
   ["read", "append"],
   ["read", "read", "mget"],
   ["get", "read", "read", "append", "append", "append", "any"],
+  ["get", "append", "append", "longAppend", "mget"],
 ];
 
 /**
@@ -93,6 +94,12 @@ export class Pipelines {
     if (kind === "any") {
       const steps = Array.from({ length: 2 + random.below(2) }, () => this.#drawStep(random.chance(0.7), random));
       return [steps, drawRequest(random, steps)];
+    }
+    if (kind === "longAppend") {
+      const append = this.#drawStep(true, random);
+      const steps = [append, { key: append.key, read: undefined }];
+      const request = [["multi"], commandOf(append), ["lcs", append.key, append.key], ["exec"]];
+      return [steps, { ...asTransaction(steps), request }];
     }
     const step = this.#drawStep(kind === "append", random);
     const command = kind === "read" ? random.pick(READS)(step.key) : commandOf(step);

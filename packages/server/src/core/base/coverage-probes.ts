@@ -106,6 +106,7 @@ export const COVERAGE_PROBES = [
   "pipeline: later write escalated",
   "pipeline: logged read escalated",
   "pipeline: read exceeds the limits of the log",
+  "pipeline: joined write exceeds its limits",
   "pipeline: coordinator escalates a later request",
   "pipeline: local command deferred",
   "pipeline: oldest escalated pipeline evicted",

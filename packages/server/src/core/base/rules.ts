@@ -349,6 +349,8 @@ const FIRST_LEVELS = {
   logsAnyRead: 9,
   /** The coordinator reports its commands to the shards' leaders, for the statistics of slots. */
   reportsCoordinatorLoad: 9,
+  /** A write that may be long may join others at the coordinator, which returns it beyond the same limits. */
+  boundsJoinedWrites: 9,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

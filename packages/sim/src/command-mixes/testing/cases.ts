@@ -96,6 +96,7 @@ const TEXT = `
   MULTI | INCR string:# | EXPIRE string:# 3600 | EXEC
   MULTI | HGETALL hash:# | EXPIRE hash:# 3600 | EXEC
   MULTI | INCR string:# | PUBLISH news 1 | EXEC
+  MULTI | GET string:# | TTL string:# | EXEC
   MULTI | INCR string:# | DISCARD
   WATCH string:# | UNWATCH
 

@@ -50,6 +50,11 @@ export const SLOW: readonly Exemption[] = [
     reason: "It describes one node or connection, so it cannot run in a shard's log with the commands around it.",
     of: "info lastsave lolwut role client|getname client|getredir client|id client|info client|trackinginfo",
   },
+  {
+    reason: "It describes how one replica holds a key, so it cannot run in the log.",
+    of: ({ describesReplica }) => describesReplica === true,
+  },
+  { reason: "It aborts a transaction, which a client that sends whole transactions never does.", of: "discard" },
   { reason: "Its purpose is to wait for the connection's earlier writes.", of: "wait waitaof" },
   { reason: "Any caller's EXEC would end it, so it needs a connection of its own, as in Redis.", of: "watch" },
   {
@@ -57,3 +62,9 @@ export const SLOW: readonly Exemption[] = [
     of: ({ blocks, keysAfterKeyword }) => blocks !== undefined && keysAfterKeyword === undefined,
   },
 ];
+
+/** These cases must be slow on a direct connection, and fast through the proxy. */
+export const SLOW_DIRECTLY: Readonly<Record<string, string>> = {
+  "MULTI | GET string:# | TTL string:# | EXEC":
+    "A read-only transaction has no logged form, so it waits for the writes.",
+};

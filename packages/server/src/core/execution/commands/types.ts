@@ -264,8 +264,8 @@ export interface CommandSpec {
 
 /**
  * Says whether a command may be long, and thus which paths it may take in a pipeline (docs/inside/reads.md).
- * - "long": its work can grow with the stored data, however short its arguments are. It never joins other requests at
- *   the coordinator, where it would delay all cross-shard requests.
+ * - "long": its work can grow with the stored data, however short its arguments are. It joins other requests at the
+ *   coordinator only within limits, because it would delay all cross-shard requests there.
  * - "short": it touches only the strings or elements that its arguments name, or a few more.
  * - "lookup": a short read that may be logged from format level 4 on, while others need level 9. No command joins
  *   this set, which is part of the log's format.

@@ -37,13 +37,14 @@ import {
   NO_PIPELINE,
   NO_WRITER,
   runBoundedRead,
+  runBoundedWrite,
 } from "../state-machine/index.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
 import { BatchScripts, type ScriptTextCache } from "./batch-scripts.ts";
 import { BatchSubscribers } from "./batch-subscribers.ts";
-import { type EscalatedPipelines, endsPipeline, isBoundedRead } from "./escalated-pipelines.ts";
+import { type EscalatedPipelines, endsPipeline, isBoundedRead, isBoundedWrite } from "./escalated-pipelines.ts";
 import type { RemoteRowCache } from "./remote-row-cache.ts";
 import { type BatchRequest, type RequestResult, RunningRequest, type Shards } from "./types.ts";
 import { UndoLog } from "./undo-log.ts";
@@ -403,13 +404,17 @@ export class CrossShardBatch {
 
   #execute(request: BatchRequest): Reply | typeof ABORTED {
     const { spec, slot, args, seed, writer = NO_WRITER } = request;
-    const isBounded = isBoundedRead(request);
+    const run = isBoundedRead(request)
+      ? runBoundedRead
+      : isBoundedWrite(request, this.#deps.shards)
+        ? runBoundedWrite
+        : undefined;
     const { context } = this;
     assert(spec.run !== undefined, "the coordinator gets only commands that run on a shard");
     context.setClock(this.timeMs, this.timeMs);
     context.version = this.#running.version;
     context.seed = seed | 0;
-    context.begin(isBounded ? boundedReadLimitsOf(this.#deps.limits) : this.#deps.limits);
+    context.begin(run === undefined ? this.#deps.limits : boundedReadLimitsOf(this.#deps.limits));
     context.isStandbyRead = context.fence?.isStandby === true && !isWrite(spec);
     context.isOverCeiling = this.#deps.dataSize?.isFull === true;
     this.#scriptRunner.begin(false, this.#scriptMissesMax);
@@ -417,7 +422,7 @@ export class CrossShardBatch {
     this.#running.writer = writer;
     this.#running.absentKeys.beginRequest(args);
     this.#running.addsData = isKnownToAddData(spec, args);
-    if (isBounded) return runBoundedRead(context, spec, withMultiSlotFlag(slot), args);
+    if (run !== undefined) return run(context, spec, withMultiSlotFlag(slot), args);
     return runCommand(spec, context, withMultiSlotFlag(slot), args);
   }
 

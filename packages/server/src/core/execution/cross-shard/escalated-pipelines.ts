@@ -1,6 +1,6 @@
-import { isLoggedRead, isReadOverLimits, isWrite } from "../commands/index.ts";
+import { isLoggedRead, isReadOverLimits, isWrite, keysOf, mayBeLong, slotOfKey } from "../commands/index.ts";
 import { NO_PIPELINE } from "../state-machine/index.ts";
-import type { BatchRequest, RequestResult } from "./types.ts";
+import type { BatchRequest, RequestResult, Shards } from "./types.ts";
 
 /** An id matters only until its requests in flight have arrived. A shard remembers as many. */
 const PIPELINES_MAX = 16_384;
@@ -9,12 +9,19 @@ const PIPELINES_MAX = 16_384;
 export const isBoundedRead = ({ spec, pipelineId = NO_PIPELINE }: BatchRequest): boolean =>
   pipelineId !== NO_PIPELINE && spec.duration !== "lookup" && (isLoggedRead(spec) || !isWrite(spec));
 
+/** A write whose keys are all in one shard has probably only joined others, and can run there if it is long. */
+export function isBoundedWrite({ spec, slot, args, pipelineId = NO_PIPELINE }: BatchRequest, shards: Shards): boolean {
+  if (pipelineId === NO_PIPELINE || !isWrite(spec) || isLoggedRead(spec) || !mayBeLong(spec, args)) return false;
+  const home = shards.shardOf(slot);
+  return keysOf(spec, args).every((key) => shards.shardOf(slotOfKey(key)) === home);
+}
+
 /**
- * The pipelines in which the coordinator has escalated a logged read. It escalates their later logged requests too, so
- * that the read can be repeated before them.
+ * The pipelines in which the coordinator has escalated a logged read or a bounded write. It escalates their later logged
+ * requests too, so that the request can be repeated before them.
  *
  * Unlike a shard, it keeps the ids only in memory. If the next coordinator runs a later write, the client's node sees
- * that write's reply, and fails the read instead of repeating it.
+ * that write's reply, and fails the request instead of repeating it.
  */
 export class EscalatedPipelines {
   /** Oldest first. */
@@ -35,4 +42,4 @@ export class EscalatedPipelines {
 }
 
 export const endsPipeline = ({ spec }: BatchRequest, { reply }: RequestResult): boolean =>
-  isLoggedRead(spec) && isReadOverLimits(reply);
+  isWrite(spec) && isReadOverLimits(reply);

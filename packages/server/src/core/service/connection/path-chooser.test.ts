@@ -211,13 +211,48 @@ test.each([
   ["an edit that searches a JSON document", [["JSON.NUMINCRBY", "c", "$..n", "1"]]],
   ["JSON.SET of all members", [["JSON.SET", "c", "$.*", "1"]]],
   ["a transaction with a large pop", [["MULTI"], ["LPOP", "c", "5000"], ["EXEC"]]],
-  ["a new script", [["EVAL", "return 1", "1", "c"]]],
-])("%s may exceed the coordinator's limits, so it waits and runs on its shard", (_, commands) => {
+])("%s may be long, so below level 9 it waits and runs on its shard", (_, commands) => {
   const { node, client } = cluster();
+  const rules = node.rulesOf();
+  node.rulesOf = () => ({ ...rules, boundsJoinedWrites: false });
   client.pipeline(["MSETNX", "a", "1", "b", "1"], ...commands);
   expect(paths(node)).toEqual(["msetnx coordinated"]);
   step(node);
   expect(paths(node)).toEqual([expect.not.stringContaining("coordinated")]);
+});
+
+test("a new script may exceed the coordinator's limits, so it waits and runs on its shard", () => {
+  const { node, client } = cluster();
+  client.pipeline(["MSETNX", "a", "1", "b", "1"], ["EVAL", "return 1", "1", "c"]);
+  expect(paths(node)).toEqual(["msetnx coordinated"]);
+  step(node);
+  expect(paths(node)).toEqual(["eval"]);
+});
+
+test("a joined write beyond the limits returns to its shard, even if it meets a lock there, before the next write", () => {
+  const { node, client } = cluster();
+  const pipeline = [
+    ["MSETNX", "a", "1", "b", "1"],
+    ["LREM", "c", "0", "x"],
+    ["SET", "c", "1"],
+  ];
+  client.pipeline(...pipeline);
+  expect(paths(node)).toEqual(["msetnx coordinated", "lrem coordinated", "set coordinated"]);
+  for (const [at, reply] of [integer(1), READ_OVER_LIMITS, CONFLICT].entries()) node.waiting[at]?.complete(reply);
+  node.waiting.length = 0;
+  node.coordinated.clear();
+  node.iterate();
+  expect(paths(node)).toEqual(["lrem"]);
+  node.waiting.shift()?.complete(CONFLICT);
+  node.iterate();
+  // This step answers the question whether the shard holds locks.
+  step(node);
+  expect(paths(node)).toEqual(["lrem"]);
+  step(node);
+  expect(paths(node)).toEqual(["set coordinated"]);
+  step(node);
+  client.pipeline(...pipeline);
+  expect(paths(node), "the command does not join for a while").toEqual(["msetnx coordinated"]);
 });
 
 test.each(["$", ".", "$.a[0]"])("JSON.SET at %s joins a cross-shard request", (path) => {

@@ -171,16 +171,18 @@ export class PathChooser {
       return false;
     // A request whose shard is available must not fail because the coordinator is not.
     const leader = node.leaderOf(coordinator)?.node;
-    return leader !== undefined && node.isUp(leader) && this.#isLikelyShort(request);
+    return leader !== undefined && node.isUp(leader) && this.#isLikelyShort(request, node.rulesOf(coordinator));
   }
 
   /**
    * The coordinator has lower limits than a shard, and a long request there holds up all cross-shard requests. A read
-   * cannot be long, because it has the limits of a logged read there.
+   * cannot be long, because it has the limits of a logged read there. From level 9 on, that also holds for a write.
    */
-  #isLikelyShort({ spec, args, scriptId, isWrite }: InFlightRequest): boolean {
+  #isLikelyShort(request: InFlightRequest, rules: Rules): boolean {
+    const { spec, args, scriptId, isWrite } = request;
     if (scriptId !== NOT_A_SCRIPT && !this.#scripts.isFrequent(scriptId)) return false;
-    return !isLargeRequest(args, this.#node.largeRequests) && !(isWrite && mayBeLong(spec, args));
+    if (isLargeRequest(args, this.#node.largeRequests)) return false;
+    return !isWrite || (rules.boundsJoinedWrites && !this.#order.wasOverLimits(request)) || !mayBeLong(spec, args);
   }
 
   #mayLog(request: InFlightRequest): boolean {

@@ -167,7 +167,9 @@ export class RequestSender {
     else this.#order.retryOnShard(request, staysLogged);
     request.shardRetries += 1;
     const entersLog = request.isLogged && !isSkipped;
-    if (request.pipelineId !== NO_PIPELINE) request.pipelineId = entersLog ? this.#currentPipelineId() : NO_PIPELINE;
+    // With an id, the coordinator would bound the write again.
+    const keepsId = entersLog && (toShard || !request.isOverLimits);
+    if (request.pipelineId !== NO_PIPELINE) request.pipelineId = keepsId ? this.#currentPipelineId() : NO_PIPELINE;
     if (entersLog && toShard) this.#dispatcher.countInBudget(request, request.group);
   }
 

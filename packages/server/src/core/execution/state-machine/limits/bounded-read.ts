@@ -56,3 +56,14 @@ export function runBoundedRead(
   coverageProbe("pipeline: read exceeds the limits of the log");
   return READ_OVER_LIMITS;
 }
+
+/**
+ * Runs a write that has joined others at the coordinator, within the same limits. The caller must undo its changes after
+ * READ_OVER_LIMITS. Its reply has no lower limit, because a transaction would commit with that error as an element.
+ */
+export const runBoundedWrite: typeof runBoundedRead = (context, spec, slot, args) => {
+  const reply = runCommand(spec, context, slot, args);
+  if (context.isWithinLimits || (reply === ABORTED && context.hasCacheMiss)) return reply;
+  coverageProbe("pipeline: joined write exceeds its limits");
+  return READ_OVER_LIMITS;
+};

@@ -1,5 +1,11 @@
 import { coverageProbe, type GroupId } from "../../../base/index.ts";
-import { type ErrorReply, errorReply, isConflict, type Reply } from "../../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  errorReply,
+  isConflict,
+  isReadOverLimits,
+  type Reply,
+} from "../../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
 import { InFlightRequest, type QueuedReply, spansShards, TO_COORDINATOR } from "./in-flight-request.ts";
@@ -17,15 +23,15 @@ type Send = (request: InFlightRequest, error: ErrorReply | undefined, toShard: b
 interface Route {
   readonly toShard: boolean;
   readonly isLogged: boolean;
-  /** The read takes another path than the requests around it, so none of them may be in flight with it. */
+  /** The request takes another path than the requests around it, so none of them may be in flight with it. */
   readonly isAlone: boolean;
 }
 
 function routeOf(request: InFlightRequest, mayRetry: boolean, haveSlotsMoved: boolean): Route {
-  const { group, ownGroup, isWrite, isLogged, staysLogged, spec } = request;
+  const { group, ownGroup, isWrite, isLogged, staysLogged, isOverLimits, spec } = request;
   if (group === TO_COORDINATOR) {
-    const toShard = !staysLogged && !spansShards(ownGroup);
-    return { toShard, isLogged: staysLogged, isAlone: !staysLogged };
+    const isAlone = isOverLimits || !staysLogged;
+    return { toShard: isAlone && !spansShards(ownGroup), isLogged: staysLogged, isAlone };
   }
   if (mayRetry) return { toShard: true, isLogged: staysLogged, isAlone: false };
   // A read that may be long could exceed the coordinator's limits. On its shard, it simply waits for the locks.
@@ -33,11 +39,14 @@ function routeOf(request: InFlightRequest, mayRetry: boolean, haveSlotsMoved: bo
   return { toShard, isLogged: toShard ? staysLogged : isWrite, isAlone: toShard };
 }
 
+const mayRunTogether = (first: Route, next: Route): boolean =>
+  !first.isAlone && !next.isAlone && first.isLogged === next.isLogged && first.toShard === next.toShard;
+
 /**
  * Finds the requests of one connection that shards have escalated, and sends them again in the order of the commands.
  * A shard escalates a request, without running it, if a key is locked or is in another shard. If locks are the only
  * cause, the requests return to their shards for as long as `LockConflicts` allows. Otherwise they go to the coordinator.
- * The coordinator escalates only a read that exceeds the limits of a logged read, and the logged requests behind it.
+ * The coordinator escalates only a request that exceeds the limits of a logged read, and the logged requests behind it.
  *
  * No later request to the same shard may take effect before an escalated request. Three rules ensure that:
  * - A shard that has escalated a write also escalates the later writes with the same pipeline id.
@@ -71,6 +80,7 @@ export class EscalatedRequests {
    */
   onEscalated(request: InFlightRequest, reply: Reply, expectsCheapRead: boolean): void {
     request.hasConflict = isConflict(reply);
+    request.isOverLimits = isReadOverLimits(reply);
     const mayLogAgain = request.isLogged && request.hasConflict && request.shardRetries === 0 && expectsCheapRead;
     request.staysLogged = request.isWrite || mayLogAgain;
     this.#hasWaited = false;
@@ -156,7 +166,7 @@ export class EscalatedRequests {
       if (request.state !== RequestState.escalated) continue;
       const route = routeFor(request);
       const first = due[0]?.[1];
-      if (first !== undefined && (first.isAlone || route.isAlone || route.isLogged !== first.isLogged)) break;
+      if (first !== undefined && !mayRunTogether(first, route)) break;
       due.push([request, route]);
     }
     return due;

@@ -130,6 +130,8 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   hasConflict = false;
   /** The escalated request takes the path of writes again when it returns to where it was escalated. */
   staysLogged = false;
+  /** The request was last escalated for exceeding the limits of a logged read. */
+  isOverLimits = false;
   /** How often the request has been sent to its shard again after an escalation. */
   shardRetries = 0;
   /** Identifies the request's script, or the scripts of its transaction, in `ScriptRoutes`. */

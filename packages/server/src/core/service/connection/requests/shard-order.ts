@@ -72,13 +72,14 @@ export class ShardOrder {
 
   /** Whether the latest replies, and the latest uses of this command, were within the limits of a logged read. */
   expectsCheapRead(request: InFlightRequest): boolean {
-    return (
-      this.#readWindow.estimatedReplyBytes <= LOGGED_READ_REPLY_BYTES_MAX &&
-      this.#readCosts?.isOverLimits(request) !== true
-    );
+    return this.#readWindow.estimatedReplyBytes <= LOGGED_READ_REPLY_BYTES_MAX && !this.wasOverLimits(request);
   }
 
-  /** Records that a read has exceeded the limits of a logged read. */
+  wasOverLimits(request: InFlightRequest): boolean {
+    return this.#readCosts?.isOverLimits(request) === true;
+  }
+
+  /** Records that a read or a joined write has exceeded the limits of a logged read. */
   onCostlyRead(request: InFlightRequest): void {
     this.#readCosts ??= new ReadCosts();
     this.#readCosts.onOverLimits(request);
@@ -152,7 +153,7 @@ export class ShardOrder {
   completed(request: InFlightRequest): void {
     this.#count(request, -1);
     if (request.isLogged) this.#slotOrderOf(request)?.count(request, -1);
-    if (request.isWrite) return;
+    if (request.isWrite) return this.#readCosts?.onReply(request, 0);
     const bytes = replyBytes(request.reply as Reply);
     this.#readWindow.completed(bytes);
     this.#expectedReplyBytes -= request.expectedReplyBytes;
