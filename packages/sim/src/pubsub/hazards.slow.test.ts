@@ -323,6 +323,17 @@ test("until the upgrade from level 7 is finished, nodes send and log what that r
   expect([publishAll(), subscriber.isClosed, countRows()]).toEqual([["1", "2", "3", "4"], false, 2]);
 });
 
+test("publishing goes on if a node fails just as the upgrade from level 7 is finished", () => {
+  const { scenario, leader, second, third, open, subscribe } = start({
+    newDirectoryLevels: RollingUpgrade.createdAt(LEVEL_7),
+  });
+  const [subscriber, client] = [subscribe(leader), open(second)];
+  leader.process?.run(() => expect(leader.node?.finishUpgrade([])).toBeUndefined());
+  kill(third);
+  scenario.runFor(5_000);
+  expect([client.ask("PUBLISH c m"), subscriber.take(1)]).toEqual(["1", ["m"]]);
+});
+
 test("a node that is behind with a crowd slows that channel's publisher on another node, and no other", () => {
   const { leader, second, open, subscribe, elapsedMs } = start();
   const crowd = Array.from({ length: 20 }, () => subscribe(leader));

@@ -1,10 +1,11 @@
 import { coverageProbe, type GroupId, type NodeId, slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import type { Reply } from "../../execution/commands/index.ts";
 import { RECORD_PUBLISH, SHARD_MESSAGES_CODEC } from "../../execution/state-machine/index.ts";
 import type { CurrentMap } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
 import { encodeNumbered, MessageTag, NO_CONFIRMATION, type Published } from "../../replication/messages/index.ts";
-import type { Routing } from "../../replication/routing/index.ts";
+import { isLevelTooLow, type Routing } from "../../replication/routing/index.ts";
 import type { Broadcast } from "../broadcast.ts";
 import type { RecoveryAgent } from "../lost-quorum/recovery-agent.ts";
 import type { PeerClients } from "../peer-clients.ts";
@@ -127,7 +128,9 @@ export class Publisher {
     const record = { type: "record", process: this.process as number, number: this.#unrecordedNumber } as const;
     const args = [SHARD_MESSAGES_CODEC.encode([record])];
     const request = { spec: RECORD_PUBLISH, args, slot: slot(0), shard, redirect: false, allowStale: false };
-    routing.route(shard, { ...request, complete: (reply) => onLogged(reply.type !== "error") }, args);
+    // The promise begins when all shards have the format level. An absent node can put that off after the upgrade is finished.
+    const complete = (reply: Reply): void => onLogged(reply.type !== "error" || isLevelTooLow(reply));
+    routing.route(shard, { ...request, complete }, args);
     env.requestIteration();
   }
 

@@ -419,6 +419,10 @@ const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Req
   sessionHeader?.isFromClient === true &&
   stateMachine.applied.term !== term;
 
+/** Whether a write was refused because its shard has not reached the format level that it needs. */
+export const isLevelTooLow = (reply: Reply): boolean =>
+  reply.type === "error" && reply.text.startsWith("SHERD_LEVEL_NOT_YET");
+
 const levelTooLowError = (why: string): ErrorReply =>
   noEffectError("ERR", new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
