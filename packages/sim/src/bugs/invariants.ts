@@ -46,6 +46,7 @@ export const INVARIANTS = [
   "a lane gives a client only the rights of its home",
   "a lane uses its client's database",
   "lanes keep the order of a pipeline",
+  "a round publishes what its client would, in order",
   "a proxy hides faults from its clients",
   "a proxy serves while a quorum exists",
   "a write through a proxy takes effect once",

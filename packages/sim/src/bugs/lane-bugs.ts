@@ -1,14 +1,19 @@
+import { encodeCommand } from "@sherd/client/protocol";
 import { latin1 } from "sherd/core/base";
+import { ROUND_LIMIT } from "sherd/core/execution/commands";
+import { SessionFeature } from "sherd/core/execution/state-machine";
 import { RedisProxy } from "sherd/core/proxy";
 import { LaneAccess, Upstream } from "sherd/core/proxy/client";
 import { Attempts, type Caller, RoundPlan } from "sherd/core/proxy/jobs";
 import { Lane, type LaneIdentity, Lanes } from "sherd/core/proxy/lanes";
 import { Site } from "sherd/core/proxy/sites";
+import { Link } from "sherd/core/proxy/wire";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { LANES } from "../proxy/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
+const GUARD = encodeCommand(["SHERD.ROUND", "GUARD"]);
 const ONLY_GETS = /^(\*2\r\n\$3\r\nget\r\n.*\r\n.*\r\n)+$/;
 
 const sharedBy = (keyOf: (identity: LaneIdentity) => string): Sabotage =>
@@ -142,6 +147,34 @@ const staged = withProfile(LANES, [
     what: "the session of an abandoned write returns to the pool while the write is in flight on a lane",
     make: flightIgnored,
     breaks: "an abandoned write never takes effect after a later one",
+  },
+  {
+    name: "round-refusal-not-stored",
+    what: "the session forgets that a cross-shard round has exceeded its limits, so a late copy of the round can still run",
+    make: () =>
+      patched(SessionFeature, ({ recordForClient }) => ({
+        recordForClient(record) {
+          if (record.reply.type !== "error" || record.reply.kind !== ROUND_LIMIT) recordForClient.call(this, record);
+        },
+      })),
+    breaks: "a write through a proxy takes effect once",
+  },
+  {
+    name: "round-script-overtakes-message",
+    what: "a script joins a round whose PUBLISH is sent after it",
+    make: () => patched(RoundPlan, () => ({ mayAddScript: () => true })),
+    breaks: "a round publishes what its client would, in order",
+  },
+  {
+    name: "round-publishes-twice",
+    what: "the node publishes the messages of a round's transaction, although the proxy does so after the round",
+    make: () =>
+      patched(Link, ({ add }) => ({
+        add(bytes) {
+          add.call(this, latin1(bytes).endsWith("\r\nDEFERRED\r\n") ? GUARD : bytes);
+        },
+      })),
+    breaks: "a round publishes what its client would, in order",
   },
 ]);
 

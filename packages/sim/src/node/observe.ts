@@ -269,7 +269,9 @@ function unobservedPartsOf(context: CommandContext) {
   const idleSecondsOf = (key: Uint8Array): number | undefined => context.idleSecondsOf?.(key);
   const setTouchesKeys = (touches: boolean): void => context.setTouchesKeys?.(touches);
   const setLookupCounts = (hits: number, misses: number): void => context.setLookupCounts?.(hits, misses);
-  return { scripts, slices, history, suspension, fencing, idleSecondsOf, setTouchesKeys, setLookupCounts };
+  const withinWork = <Result>(workMax: number, run: () => Result): Result | undefined =>
+    context.withinWork?.(workMax, run);
+  return { scripts, slices, history, suspension, fencing, idleSecondsOf, setTouchesKeys, setLookupCounts, withinWork };
 }
 
 /** The message kinds, by the first byte of the message (docs/formats/messages.md). */

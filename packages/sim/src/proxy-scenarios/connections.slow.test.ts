@@ -27,7 +27,7 @@ test("a client whose password no longer works is closed before any command is se
   admin.ask("ACL SETUSER app on >old ~* +@all");
   run.runFor(500);
   client.ask("AUTH app old");
-  const wire = site.loseReply("INCR", () => client.send("INCR n", "HGETALL h", "SET as-default 1"));
+  const wire = site.loseReply("INCR", () => client.send("INCR n", "DBSIZE", "SET as-default 1"));
   admin.ask("ACL SETUSER app resetpass >new");
   run.runFor(500);
   wire.break();
@@ -96,7 +96,7 @@ test.each([["2"], ["3"]])("a subscriber is closed when its node is lost (RESP%s)
 test("a subscriber gets the reply to its write before it is closed", () => {
   const { site, client } = start();
   client.ask("HELLO 3", "SUBSCRIBE a");
-  site.loseReply("INCR", () => client.send("INCR n", "HGETALL h")).break();
+  site.loseReply("INCR", () => client.send("INCR n", "DBSIZE")).break();
   expect([client.take(2), client.isClosed]).toEqual([["1"], true]);
 });
 
@@ -220,7 +220,7 @@ test("a client that does not read is paused, and is the one that is closed when 
   const other = run.connect();
   client.ask(["SET", "big", "x".repeat(200_000)]);
   client.isReading = false;
-  client.send(...Array.from({ length: 10 }, () => ["GET big", "PUBLISH c m"]).flat(), "SET after 1");
+  client.send(...Array.from({ length: 10 }, () => ["GET big", "WAIT 0 0"]).flat(), "SET after 1");
   run.runFor(1_000);
   expect([client.isClosed, other.ask("GET after")]).toEqual([false, ["nil"]]);
   // A client may write its whole pipeline before it reads, so its input is still accepted.

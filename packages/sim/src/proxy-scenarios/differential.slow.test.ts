@@ -76,7 +76,7 @@ describe.each([
       client.events!.onClose();
       return client.received;
     };
-    const compare = (generated: readonly plain.Command[], lossEvery: number): void => {
+    const compare = (generated: readonly plain.Command[], lossEvery: number, chunk: number): void => {
       // Without their hash tag, the keys are in several shards.
       const commands = generated
         .filter(([name]) => !VARIES.test(name!))
@@ -94,15 +94,22 @@ describe.each([
           wire.isDeaf = true;
           site.world.after(20, () => wire.break());
         };
-        proxied.send(...commands);
+        // Most pipelines fit into one round, unless they arrive in several chunks.
+        for (let at = 0; at < commands.length; at += chunk) {
+          proxied.send(...commands.slice(at, at + chunk));
+          run.runFor(5);
+        }
       });
       site.onWrite = undefined;
       expect(actual.split("\r\n")).toEqual(expected.split("\r\n"));
     };
-    fc.assert(fc.property(sequences, fc.constantFrom(2, 3, Number.POSITIVE_INFINITY), compare), {
-      numRuns: scaled(10),
-      endOnFailure: true,
-    });
+    fc.assert(
+      fc.property(sequences, fc.constantFrom(2, 3, Number.POSITIVE_INFINITY), fc.constantFrom(2, 7, 1_000), compare),
+      {
+        numRuns: scaled(10),
+        endOnFailure: true,
+      },
+    );
     expect(run.proxy.counts.repeats).toBeGreaterThan(0);
     expect(run.proxy.counts.laneCommands).toBeGreaterThan(laneCommands);
   });

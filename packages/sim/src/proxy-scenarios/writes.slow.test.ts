@@ -24,10 +24,10 @@ test.each([1, 3])("a pipeline whose reply is lost runs once, and its reads keep 
 test("a read that cannot join a round is answered before the next write is sent", () => {
   const { site, client } = start();
   client.ask("RPUSH list a b c");
-  const wire = site.loseReply("LRANGE", () => client.send("LRANGE list 0 -1", "LTRIM list 1 0"));
+  const wire = site.loseReply("DBSIZE", () => client.send("DBSIZE", "LTRIM list 1 0"));
   expect(wire.sent).not.toContain("LTRIM");
   wire.break();
-  expect(client.take(2)).toEqual(["[a b c]", "OK"]);
+  expect(client.take(2)).toEqual(["1", "OK"]);
 });
 
 test("unordered shards get one transaction each, and a lost reply doubles none of them", () => {
@@ -218,7 +218,7 @@ test("without a quorum, a whole pipeline fails after one pause, and says what ma
   const { run, site, client } = start(1, {}, { pauseMsMax: 8_000 });
   client.ask("SET k 1");
   const wire = site.loseReply("INCR", () =>
-    client.send("INCR n", ...Array.from({ length: 5 }, () => ["HGETALL h", "SET k 2"]).flat()),
+    client.send("INCR n", ...Array.from({ length: 5 }, () => ["DBSIZE", "SET k 2"]).flat()),
   );
   for (const host of site.hosts) host.process!.crash("process");
   const fromMs = site.world.nowMs;

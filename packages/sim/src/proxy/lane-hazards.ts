@@ -1,5 +1,8 @@
 import { Referee } from "../referee/index.ts";
-/** Stages the cases in which a lane could give a client another's rights or state, or less order than its home would. */
+/**
+ * Stages the cases in which a lane could give a client another's rights or state, or less order than its home would, and
+ * those in which a round could repeat a write or reorder messages.
+ */
 
 import { encodeCommand, RespError, type RespValue } from "@sherd/client/protocol";
 import { concatBytes, hashTagOfSlot, latin1, META_GROUP, nodeId } from "sherd/core/base";
@@ -22,6 +25,7 @@ const OWN_DATABASE = "a lane uses its client's database";
 const IN_ORDER = "lanes keep the order of a pipeline";
 const NEVER_LATE = "an abandoned write never takes effect after a later one";
 const ONCE = "a write through a proxy takes effect once";
+const MESSAGES = "a round publishes what its client would, in order";
 const PATIENCE = { invariant: "a proxy serves on lanes", msMax: 30_000 };
 /** Each of the three nodes then leads one. */
 const SHARDS = 3;
@@ -32,11 +36,15 @@ const TIMEOUT_MS = 240;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** A check is repeated, because a client's first requests go home while its connections open. */
 const REPEATS = 8;
+/** A list of two such elements exceeds the limit of a logged read. */
+const ELEMENT = "x".repeat(40_000);
+const PUBLISH_ARGUMENT = "redis.call('publish','news',ARGV[1])";
 const APPEND_TO_ARGUMENT = "return(redis.call('append',ARGV[1],'1'))";
 
 function textOf(reply: RespValue): string {
   if (reply instanceof RespError) return reply.kind;
   if (reply instanceof Uint8Array) return latin1(reply);
+  if (Array.isArray(reply)) return reply.map(textOf).join(" ");
   return typeof reply === "string" ? reply : JSON.stringify(reply);
 }
 
@@ -85,8 +93,10 @@ class Run extends Harness {
     for (const mode of ["default", "slot"]) this.#orderWrites(this.#layout, mode);
     this.#abandonWrite(this.#layout, admin);
     this.#loseReply(this.#layout);
+    this.#orderMessages(this.#layout);
     this.#separateUsers(this.#layout, admin);
     this.#revokeRights(this.#layout, admin);
+    this.#refuseRound(this.#layout);
     this.#setFirstPassword(this.#layout, admin);
     this.checkReplicas();
     return this.#replies;
@@ -163,6 +173,45 @@ class Run extends Harness {
     this.#network.network.block(leader.info.id, this.#proxy.id);
     this.#expect(ONCE, client, [`incr ${far}counter`], "1");
     this.#network.network.unblock(leader.info.id, this.#proxy.id);
+  }
+
+  #orderMessages({ far }: Layout): void {
+    const [client, subscriber] = [this.#connect("select 0"), this.#connect()];
+    const script = (text: string): string => `eval ${PUBLISH_ARGUMENT} 1 ${far}own ${text}`;
+    this.#send(subscriber, ["subscribe news"]);
+    this.#take(subscriber, ["subscribe news"]);
+    const lines = [
+      "publish news m1",
+      "multi",
+      `incr ${far}published`,
+      "publish news m2",
+      "exec",
+      script("m3"),
+      "multi",
+      "publish news aborted",
+      "incr",
+      "exec",
+      "publish news m4",
+    ];
+    this.#expect(MESSAGES, client, lines, "1");
+    this.runFor(DELAY_MS);
+    const messages = subscriber.replies.map((message) => message.split(" ").at(-1)).join(" ");
+    if (messages !== "m1 m2 m3 m4") throw new Violation(MESSAGES, `${lines.join("; ")} published ${messages}`);
+    subscriber.connection.close(0, true);
+  }
+
+  /** The first copy of a round arrives after its repetition was refused, and after its list has shrunk. */
+  #refuseRound({ far, near }: Layout): void {
+    const client = this.#connect("sherd.option ordered-pipelines yes");
+    const home = this.hosts.find(({ name }) => this.#proxy.node?.includes(`${name}:`)) as SimHost;
+    const [list, counter] = [`${far}list`, `${near}refused`];
+    this.#expect(ONCE, client, [`rpush ${list} ${ELEMENT} ${ELEMENT}`], "2");
+    this.#network.network.block(this.#proxy.id, home.info.id);
+    this.#expect(ONCE, client, [`lrange ${list} 0 -1`, `incr ${counter}`], "1");
+    this.repeatUntilDone("writer", [["select", "0"]], [["ltrim", list, "1", "0"]]);
+    this.#network.network.unblock(this.#proxy.id, home.info.id);
+    this.runFor(DELAY_MS);
+    this.#expect(ONCE, client, [`get ${counter}`], "1");
   }
 
   #separateUsers({ far }: Layout, admin: Client): void {

@@ -52,7 +52,7 @@ export class SessionUses {
       const name = command.spec?.name;
       if (name === "sherd.openslot") return this.#onOpen(command.args.map(textOf));
       if (name === "watch") watchedKey ??= words[1];
-      if (name === "sherd.round") watchedKey ??= words[3];
+      if (name === "sherd.round" && textOf(words[2]) === "WATCH-LOST") watchedKey ??= words[3];
       if (name === "multi" || name === "sherd.round") queued = [];
       const endsTransaction = name === "exec" || name === "discard";
       if (queued !== undefined && !endsTransaction) return void queued.push(command);

@@ -347,6 +347,8 @@ const FIRST_LEVELS = {
   // Level 9: pipelines
   /** Any read for which `mayBeLogged` holds may be logged, within the limits of a logged read. */
   logsAnyRead: 9,
+  /** A transaction may have bounded commands, and has no effect if one exceeds the limits of a logged read. */
+  boundsRounds: 9,
   /** The coordinator reports its commands to the shards' leaders, for the statistics of slots. */
   reportsCoordinatorLoad: 9,
   /** A write that may be long may join others at the coordinator, which returns it beyond the same limits. */

@@ -14,7 +14,8 @@
  * - `jobs`: how each kind of command is sent and repeated
  *
  * Invariants
- * - A client's commands take effect in order. A job starts only when the previous one has its final replies.
+ * - A client's commands take effect in order, except that a message may follow later writes of its round.
+ *   A job starts only when the previous one has its final replies.
  * - A write that may have taken effect is repeated only under the same sequence number. If that is impossible, its
  *   reply is INDETERMINATE. Any other error of the proxy means that the command had no effect.
  * - A write of a client that has disconnected never runs after a write on its declared keys that has arrived since.

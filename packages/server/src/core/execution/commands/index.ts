@@ -102,6 +102,12 @@ export {
   servesAllWaiters,
 } from "./families/streams/blocking.ts";
 export { StreamDryRun } from "./families/streams/dry-run.ts";
+export {
+  BOUNDED_REPLIES_BYTES_MAX,
+  commandNumberOf,
+  needsBounds,
+  ROUND_LIMIT,
+} from "./families/transactions/bounded-commands.ts";
 export { versionOf } from "./families/transactions/watch.ts";
 export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
 export { hasOtherShards, ONE_SHARD } from "./machinery/arguments/derived-keys.ts";

@@ -327,6 +327,8 @@ export interface QueuedCommand {
   readonly database?: number;
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
+  /** It has the limits of a logged read. */
+  readonly isBounded?: true;
 }
 
 /** The commands of an EXEC, in order. */
@@ -375,6 +377,8 @@ export interface TransactionProgress {
   readonly items: Reply[];
   /** The total size of the replies in `items`. */
   bytes: number;
+  /** The part of `bytes` that comes from bounded commands. */
+  boundedBytes: number;
   /** The number of objects that those replies consist of. */
   objects: number;
   /** True if all rows that the commands have needed so far were in memory. */

@@ -1,7 +1,28 @@
+import {
+  BOUNDED_REPLIES_BYTES_MAX,
+  type CommandSpec,
+  commandNumberOf,
+  LOGGED_READ_REPLY_BYTES_MAX,
+} from "../../execution/commands/index.ts";
+import type { Command } from "../wire/index.ts";
+
 /** A shard stores a round's replies. Lookups join it while their replies average at most the first size, and up to the second in all. */
 const SMALL_REPLY_BYTES_MAX = 16 * 1024;
 const ROUND_REPLY_BYTES_MAX = 1024 * 1024;
 const AVERAGED_REPLIES = 64;
+/** A command that has exceeded its limits is kept out of rounds this often. A refused round costs about as much as one of these. */
+const EXCLUSIONS_AFTER_REFUSAL = 32;
+
+/** The mean size of the latest replies. It is 0 before the first. */
+class MeanSize {
+  bytes = 0;
+  #count = 0;
+
+  add(bytes: number): void {
+    this.#count = Math.min(this.#count + 1, AVERAGED_REPLIES);
+    this.bytes += (bytes - this.bytes) / this.#count;
+  }
+}
 
 /** A round with writes that may be long is slow if it takes this long, and some times as long as other rounds. */
 const SLOW_MS_MIN = 50;
@@ -14,14 +35,36 @@ const LONG_WRITES_FIRST = 32;
 /** What one client's recent rounds have cost, and thus what may join its next one. */
 export class RoundCosts {
   longWritesMax: number = LONG_WRITES_FIRST;
-  #replyBytes = 0;
-  #replies = 0;
+  readonly #lookups: MeanSize = new MeanSize();
+  readonly #boundedReads: MeanSize = new MeanSize();
+  /** The exclusions that are left for each command, by `commandNumberOf`. */
+  #exclusions: Map<number, number> | undefined;
   #usualMs = 0;
   #longWritesAlone = 0;
 
   /** The most lookups in one round. */
   get lookupsMax(): number {
-    return this.#replyBytes > SMALL_REPLY_BYTES_MAX ? 0 : ROUND_REPLY_BYTES_MAX / this.#replyBytes;
+    const { bytes } = this.#lookups;
+    return bytes > SMALL_REPLY_BYTES_MAX ? 0 : ROUND_REPLY_BYTES_MAX / bytes;
+  }
+
+  /** The most bounded reads in one round. They aim at half of their limit, because their sizes vary. */
+  get boundedReadsMax(): number {
+    return BOUNDED_REPLIES_BYTES_MAX / 2 / this.#boundedReads.bytes;
+  }
+
+  /** Returns true if the bounded command must stay out of the round that is being planned, and counts that. */
+  excludes({ spec }: Command): boolean {
+    if (this.#exclusions === undefined) return false;
+    const number = commandNumberOf(spec as CommandSpec);
+    const left = this.#exclusions.get(number) ?? 0;
+    if (left > 0) this.#exclusions.set(number, left - 1);
+    return left > 0;
+  }
+
+  onOverLimit(number: number): void {
+    this.#exclusions ??= new Map();
+    this.#exclusions.set(number, EXCLUSIONS_AFTER_REFUSAL);
   }
 
   /** Most writes that are declared long, such as LREM, are short. One that is not must be sent alone, where it can pause. */
@@ -29,9 +72,12 @@ export class RoundCosts {
     return this.#longWritesAlone === 0;
   }
 
-  onLookupReply(bytes: number): void {
-    this.#replies = Math.min(this.#replies + 1, AVERAGED_REPLIES);
-    this.#replyBytes += (bytes - this.#replyBytes) / this.#replies;
+  /** Call this with the size of each command's result. */
+  onReply(command: Command, bytes: number): void {
+    if (command.kind === "lookup") this.#lookups.add(bytes);
+    else if (!command.isBounded || command.kind === "longWrite") return;
+    else if (bytes > LOGGED_READ_REPLY_BYTES_MAX) this.onOverLimit(commandNumberOf(command.spec as CommandSpec));
+    else this.#boundedReads.add(bytes);
   }
 
   /** `fastestWriteMs` is that of all clients. It stands in for the other rounds if this client has none. */

@@ -18,6 +18,7 @@ import { Exchange, type ExchangeOptions } from "./exchange.ts";
 import { Greeting } from "./greeting.ts";
 import type { Hedge } from "./hedge.ts";
 import type { Input } from "./input.ts";
+import { NextCommandState } from "./next-command-state.ts";
 import type { Output } from "./output.ts";
 import { Pause } from "./pause.ts";
 import { Watchdog, type Watched } from "./watchdog.ts";
@@ -50,6 +51,7 @@ export class Upstream implements LinkHandler, Watched {
   readonly token: string;
   readonly via: Uint8Array;
   readonly pause: Pause;
+  readonly nextCommand: NextCommandState = new NextCommandState();
   /** The state of the connection after the client's last command that changed it. Undefined before the first connection. */
   state: ConnectionState | undefined;
   /** The AUTH command for the client's user. */
@@ -155,6 +157,7 @@ export class Upstream implements LinkHandler, Watched {
     this.#request = [];
     if (options.readsState === true) request.push(this.via);
     const exchange = new Exchange(request, count, this.token, options);
+    if (options !== HANDSHAKE) this.nextCommand.onExchange(this.link);
     for (const bytes of request) this.link?.add(bytes);
     this.link?.flush();
     this.#exchange = exchange;
@@ -190,7 +193,8 @@ export class Upstream implements LinkHandler, Watched {
 
   /** Waits before the next attempt, like `Pause.backOff`. `error` is the node's reply, if there was one. */
   *retry(error?: Frame): Task<boolean> {
-    // CLIENT CACHING applied to the first attempt only.
+    this.nextCommand.onFailure();
+    // The failed attempt may have left the state of a later CLIENT CACHING on the connection.
     this.isCacheInDoubt = true;
     this.pause.lastError = error ?? this.pause.lastError;
     const mayContinue = yield* this.pause.backOff();
@@ -233,6 +237,7 @@ export class Upstream implements LinkHandler, Watched {
     const { link, state } = this;
     const wasReady = this.#isReady;
     link?.close();
+    this.nextCommand.onFailure();
     this.link = undefined;
     this.greeted = undefined;
     this.laneState = undefined;
@@ -326,6 +331,7 @@ export class Upstream implements LinkHandler, Watched {
   onFrame(frame: Frame): void {
     const exchange = this.#exchange;
     this.#watchdog?.onFrame();
+    if (this.nextCommand.takes(frame)) return;
     // The frames of a handshake belong to a connection that has no subscriptions yet.
     if (exchange?.add(frame, this.#isReady ? this.state : undefined) !== true) this.#owner.output.push(frame);
     else if (exchange.isComplete) this.#owner.resume();

@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, coverageProbe, REQUEST_MS_MAX, type Slot, smallBytes, slot as toSlot } from "../../base/index.ts";
-import { errorReply, slotOfKey } from "../../execution/commands/index.ts";
+import { errorReply, ROUND_LIMIT, slotOfKey } from "../../execution/commands/index.ts";
 import type { Exchange, ExchangeOptions, Task } from "../client/index.ts";
 import type { Session, Target } from "../sites/index.ts";
 import {
@@ -31,7 +31,9 @@ function smallLatin1(text: string): Uint8Array {
 
 /** A request exceeds these limits only while it runs, so the session stores the error, even for a transaction. */
 const isOverLimits = (error: Frame): boolean =>
-  startsWith(error, "-ERR SHERD_TRANSACTION_TOO_COSTLY:") || startsWith(error, "-ERR SHERD_VALUES_TOO_LARGE:");
+  errorKindOf(error) === ROUND_LIMIT ||
+  startsWith(error, "-ERR SHERD_TRANSACTION_TOO_COSTLY:") ||
+  startsWith(error, "-ERR SHERD_VALUES_TOO_LARGE:");
 
 /** Whether the reply shows that its attempt had no effect. */
 export const isRefusal = (reply: Frame | undefined): boolean =>
@@ -211,6 +213,7 @@ export class Attempts {
    */
   judge(reply: Frame | undefined, queueReplies: readonly Frame[] = []): Verdict {
     assert(!this.#isInFlight, "the other attempts of an exchange are considered before its reply");
+    if (reply !== undefined) this.#session?.pool.onReply(this.#session, reply.length);
     if (reply !== undefined && !isError(reply)) return this.#final();
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") {

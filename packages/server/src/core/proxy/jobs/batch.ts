@@ -29,8 +29,10 @@ export function gather(
 
 /** Gives the client a command's final reply. */
 export function deliver(caller: Caller, command: Command, reply: Frame): void {
-  if (command.kind === "lookup" && !startsWith(reply, "+QUEUED")) caller.costs.onLookupReply(reply.length);
-  else if (command.isAdministrative && !startsWith(reply, "-NOPERM") && !startsWith(reply, "-NOAUTH"))
+  const { costs, upstream } = caller;
+  if (!startsWith(reply, "+QUEUED")) costs.onReply(command, reply.length);
+  upstream.nextCommand.onCommand(command, reply, upstream.link);
+  if (command.isAdministrative && !startsWith(reply, "-NOPERM") && !startsWith(reply, "-NOAUTH"))
     caller.shared.sites.active?.onAdministration();
   caller.shared.counts.commands += 1;
   caller.output.reply(command.reply ?? reply);

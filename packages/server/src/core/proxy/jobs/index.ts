@@ -6,6 +6,7 @@
  *
  * Invariants
  * - A job gives each of its commands exactly one reply, in order, unless the client is disconnected.
+ * - A message is published after the earlier writes of its client, and only if its transaction has committed.
  * - Only `Attempts` decides whether a request that may write is repeated.
  * - While `Caller.mustFinish` is false, the job may be abandoned at any yield, because nothing that it has sent can have
  *   changed data.

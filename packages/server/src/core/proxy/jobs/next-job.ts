@@ -13,8 +13,9 @@ import { runTransaction } from "./transaction.ts";
 
 /** The kinds of commands that a subscribed RESP2 client may send with an effect. The node refuses or answers the others. */
 const WHILE_SUBSCRIBED: ReadonlySet<CommandKind> = new Set(["subscription", "setting", "last"]);
+const READS: ReadonlySet<CommandKind> = new Set(["read", "lookup", "boundedRead", "echo"]);
 
-const isRead = ({ kind }: Command): boolean => kind === "read" || kind === "lookup";
+const isRead = ({ kind }: Command): boolean => READS.has(kind);
 const isPublish = ({ kind }: Command): boolean => kind === "publish";
 
 /** A proxy that is stopping would close the client between this WATCH and its EXEC. */
@@ -25,17 +26,32 @@ const withReads = (caller: Caller, batch: Command[]): Command[] =>
   gather(caller, batch, BATCH_COMMANDS_MAX, (next) => isRead(next) && !startsTooLate(caller, next));
 
 /** Takes the client's next commands, and runs them. At least one must have arrived. */
-export function* runNextJob(caller: Caller): Task {
+export const runNextJob = (caller: Caller): Task =>
+  caller.upstream.nextCommand.isSet ? runWithState(caller) : runJob(caller, true);
+
+/** The state of CLIENT CACHING would apply to a whole round, so the next command joins none. */
+function* runWithState(caller: Caller): Task {
+  const { input, upstream } = caller;
+  const { exchanges } = upstream.nextCommand;
+  const isLast = input.peek()?.kind === "last";
+  yield* runJob(caller, false);
+  // If the command has not reached the node, the state would apply to a later one.
+  if (!isLast && (upstream.pause.isActive || upstream.nextCommand.exchanges === exchanges)) upstream.drop();
+}
+
+function* runJob(caller: Caller, mayFormRound: boolean): Task {
   const { input, upstream } = caller;
   const isSubscribed = upstream.state?.isSubscribed === true && upstream.state.resp === 2;
-  const plan = isSubscribed ? undefined : new RoundPlan(caller);
-  if (plan?.hasOnlyLookups === false) return yield* runRound(caller, plan);
+  const plan = isSubscribed || !mayFormRound ? undefined : new RoundPlan(caller);
+  if (plan?.hasOnlyReads === false) return yield* runRound(caller, plan);
   if (input.taken.length > 0) return yield* runReads(caller, withReads(caller, [...input.taken]));
   const first = input.take();
   if (startsTooLate(caller, first)) return caller.close();
   if (isSubscribed && !WHILE_SUBSCRIBED.has(first.kind)) return yield* runReads(caller, [first]);
   switch (first.kind) {
     case "lookup":
+    case "boundedRead":
+    case "echo":
     case "read":
       return yield* runReads(caller, withReads(caller, [first]));
     case "wait":

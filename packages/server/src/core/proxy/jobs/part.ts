@@ -1,10 +1,10 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, concatBytes, coverageProbe, latin1Bytes } from "../../base/index.ts";
-import { noEffectError } from "../../execution/commands/index.ts";
+import { type CommandSpec, commandNumberOf, noEffectError, ROUND_LIMIT } from "../../execution/commands/index.ts";
 import type { Exchange } from "../client/index.ts";
 import type { LaneRequest } from "../lanes/index.ts";
 import {
-  type Command,
+  Command,
   causeOf,
   elementsOf,
   errorFrame,
@@ -12,21 +12,28 @@ import {
   type Frame,
   isError,
   isNil,
+  lineOf,
 } from "../wire/index.ts";
 import { Attempts, type Sink, type Verdict } from "./attempts.ts";
 import type { Caller } from "./caller.ts";
-import { GUARD, OK, QUEUED } from "./transaction.ts";
-import { isTransaction, type Unit, type WholeTransaction } from "./unit.ts";
+import { NO_SHARD } from "./shards.ts";
+import { OK, QUEUED } from "./transaction.ts";
+import { commandsOf, isTransaction, type Unit, type WholeTransaction } from "./unit.ts";
 
-const ROUND = encodeCommand(["SHERD.ROUND"]);
-const JOINED = encodeCommand(["SHERD.ROUND", "GUARD", "JOINED"]);
+/** The options of SHERD.ROUND, in their order. */
+const OPTIONS = ["GUARD", "JOINED", "BOUNDED", "DEFERRED"];
+const [GUARD, JOINED, BOUNDED, DEFERRED] = [1, 2, 4, 8];
+/** The command for each set of options. */
+const ROUNDS = Array.from({ length: 2 ** OPTIONS.length }, (_, set) =>
+  encodeCommand(["SHERD.ROUND", ...OPTIONS.filter((_option, bit) => (set >> bit) % 2 === 1)]),
+);
 const EXEC = encodeCommand(["EXEC"]);
 const READ_LOST = errorFrame(noEffectError("CLUSTERDOWN", "The reply was lost with those of the writes around it"));
 
 /** The units of a round that one session covers: all of them, or those of one shard. They are sent as one request. */
 export class Part {
-  /** The final replies of the first units, with one for each command that the client has sent. */
-  readonly replies: Frame[] = [];
+  /** The final replies of the first units, with one for each command. It is undefined for one that must follow the round. */
+  readonly replies: (Frame | undefined)[] = [];
   /** The shard whose lane the part may use, or NO_SHARD. */
   shard: number;
   /** The commands of the current request, without MULTI and EXEC. */
@@ -43,12 +50,20 @@ export class Part {
   /** The first transaction of the current request. Its MULTI opens the request, so that the node checks the permission. */
   #transaction: WholeTransaction | undefined;
   #attempts: Attempts | undefined;
-  /** After the request has failed as a whole, its units are sent one by one. These are left, with the next one last. */
-  #later: Unit[] | undefined;
+  /** After the request has failed as a whole, it is sent as smaller ones. These are left, with the next one last. */
+  #later: Unit[][] | undefined;
+  /** The cluster whose nodes know BOUNDED and DEFERRED. If another has taken its place, the request goes without them. */
+  readonly #clusterId: string | undefined;
+  #mayBound: boolean;
+  #hasBoundedRead = false;
+  #hasReadOnlyScript = false;
+  #publishes = false;
 
-  constructor(caller: Caller, shard: number) {
+  constructor(caller: Caller, shard: number, clusterId?: string) {
     this.#caller = caller;
     this.shard = shard;
+    this.#clusterId = clusterId;
+    this.#mayBound = clusterId !== undefined;
   }
 
   /** The caller must add all units before it uses `attempts`. */
@@ -66,6 +81,9 @@ export class Part {
     this.bytes += command.bytes.length;
     this.hasLongWrite ||= command.kind === "longWrite";
     this.hasScript ||= command.kind === "script";
+    this.#hasBoundedRead ||= command.kind === "boundedRead";
+    this.#hasReadOnlyScript ||= command.kind === "script" && command.isBounded;
+    this.#publishes ||= command.kind === "publish";
   }
 
   get isDone(): boolean {
@@ -83,13 +101,20 @@ export class Part {
     return this.#needsRound ? this.commands.length + 2 : 1;
   }
 
+  /** A read-only script needs bounds only in the log, and a long write only if other units take it to the coordinator. */
+  get #isBounded(): boolean {
+    if (!this.#mayBound) return false;
+    if (this.#hasBoundedRead || (this.#hasReadOnlyScript && this.attempts.isNumbered)) return true;
+    return this.hasLongWrite && this.shard === NO_SHARD && this.#units.length > 1;
+  }
+
   /**
    * A script needs a transaction, because only there can its own errors be told from those of the node. A blocking
    * command that has no sequence number would block outside one.
    */
   get #needsRound(): boolean {
     const { kind, isOnAllShards } = this.commands[0] as Command;
-    if (this.commands.length > 1 || kind === "script" || isOnAllShards) return true;
+    if (this.commands.length > 1 || kind === "script" || isOnAllShards || this.#isBounded) return true;
     return kind === "blocking" && !this.attempts.isNumbered;
   }
 
@@ -103,12 +128,19 @@ export class Part {
       return replyCount;
     }
     if (transaction !== undefined) to.send(transaction.multi.bytes);
-    // Only a node that has lanes knows JOINED.
-    const guard = this.isForOrder && this.#caller.upstream.laneState !== undefined ? JOINED : GUARD;
-    to.send(transaction === undefined ? ROUND : guard);
+    to.send(ROUNDS[this.#options] as Uint8Array);
     for (const { bytes } of this.commands) to.send(bytes);
     attempts.send(to, transaction?.exec.bytes ?? EXEC, 1);
     return replyCount;
+  }
+
+  get #options(): number {
+    const { laneState, greeted } = this.#caller.upstream;
+    // Only a node that has lanes knows JOINED.
+    const joined = this.isForOrder && laneState !== undefined ? JOINED : 0;
+    const guard = this.#transaction === undefined ? 0 : GUARD + joined;
+    if (greeted?.clusterId !== this.#clusterId) return guard;
+    return guard + (this.#isBounded ? BOUNDED : 0) + (this.#publishes ? DEFERRED : 0);
   }
 
   /** Handles the replies to `send`, which begin at `from`. Some are missing if the connection was lost. */
@@ -134,7 +166,7 @@ export class Part {
     let at = 0;
     for (const unit of this.#units) {
       const count = isTransaction(unit) ? unit.commands.length : 1;
-      if (isTransaction(unit)) this.#countLookups(unit, elements, at);
+      if (isTransaction(unit)) this.#countReplies(unit, elements, at);
       const reply = isTransaction(unit)
         ? concatBytes([latin1Bytes(`*${count}\r\n`), ...elements.slice(at, at + count)])
         : (elements[at] as Frame);
@@ -143,9 +175,9 @@ export class Part {
     }
   }
 
-  #countLookups({ commands }: WholeTransaction, elements: readonly Frame[], from: number): void {
-    for (const [at, { kind }] of commands.entries())
-      if (kind === "lookup") this.#caller.costs.onLookupReply((elements[from + at] as Frame).length);
+  #countReplies({ commands }: WholeTransaction, elements: readonly Frame[], from: number): void {
+    for (const [at, command] of commands.entries())
+      this.#caller.costs.onReply(command, (elements[from + at] as Frame).length);
   }
 
   #addReply(unit: Unit, reply: Frame): void {
@@ -164,6 +196,7 @@ export class Part {
     const verdict = attempts.judge(error, queueReplies);
     if (verdict !== "final") return verdict;
     if (errorKindOf(error) === "INDETERMINATE") for (const unit of this.#units) this.#addReply(unit, error);
+    else if (errorKindOf(error) === ROUND_LIMIT) this.#splitAtCommand(error);
     else if (this.#units.length > 1) {
       coverageProbe("proxy: round sent singly");
       this.#sendSingly(this.#units);
@@ -182,8 +215,29 @@ export class Part {
     return "final";
   }
 
-  #sendSingly(units: Unit[]): void {
-    this.#later = [...(this.#later ?? []), ...units.reverse()];
+  /** The units with the command that has exceeded its limits go alone. The others stay together. */
+  #splitAtCommand(error: Frame): void {
+    coverageProbe("proxy: round resent without its large command");
+    const number = Number.parseInt(lineOf(error).slice(ROUND_LIMIT.length), 10);
+    this.#caller.costs.onOverLimit(number);
+    const isLarge = (command: Command): boolean =>
+      command.isBounded && commandNumberOf(command.spec as CommandSpec) === number;
+    const requests: Unit[][] = [[]];
+    for (const unit of this.#units) {
+      if (commandsOf(unit).some(isLarge)) requests.push([unit], []);
+      else requests.at(-1)?.push(unit);
+    }
+    // A node of a later release may bound other commands than this proxy expects.
+    if (requests.length === 1) this.#sendSingly(this.#units);
+    else this.#sendLater(requests.filter(({ length }) => length > 0));
+  }
+
+  #sendSingly(units: readonly Unit[]): void {
+    this.#sendLater(units.map((unit) => [unit]));
+  }
+
+  #sendLater(requests: Unit[][]): void {
+    this.#later = [...(this.#later ?? []), ...requests.reverse()];
   }
 
   #nextRequest(): void {
@@ -191,11 +245,16 @@ export class Part {
     this.release();
     this.#units = [];
     this.isForOrder = false;
-    const next = this.#later?.pop();
+    let next = this.#later?.pop();
+    for (; next?.[0] instanceof Command && next[0].kind === "publish"; next = this.#later?.pop())
+      this.replies.push(undefined);
     if (next === undefined) return;
     this.commands = [];
     this.#transaction = undefined;
-    this.add(next);
+    this.#hasBoundedRead = this.#hasReadOnlyScript = this.#publishes = false;
+    // A unit that is sent alone has the limits that it would have without the proxy.
+    this.#mayBound = this.#clusterId !== undefined && next.length > 1;
+    for (const unit of next) this.add(unit);
   }
 
   /** Fails the current request. */
@@ -203,7 +262,7 @@ export class Part {
     const { attempts } = this;
     const error = attempts.giveUp();
     for (const unit of this.#units) {
-      const mayWrite = isTransaction(unit) ? unit.commands.some((command) => command.mayWrite) : unit.mayWrite;
+      const mayWrite = commandsOf(unit).some((command) => command.mayWrite);
       this.#addReply(unit, attempts.isInDoubt && !mayWrite ? READ_LOST : error);
     }
     this.#nextRequest();

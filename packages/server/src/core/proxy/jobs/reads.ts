@@ -5,6 +5,8 @@ import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 import { readOnLanes } from "./lane-attempts.ts";
 
+const isCheap = ({ kind }: Command): boolean => kind === "lookup" || kind === "echo";
+
 /**
  * Sends commands that are safe to repeat, and passes their replies on as they arrive. After a failure, all commands from
  * the failed one on are repeated, so that none reads older data than an earlier one.
@@ -14,10 +16,11 @@ export function* runReads(caller: Caller, commands: readonly Command[]): Task {
   if (done < commands.length) yield* readAtHome(caller, done === 0 ? commands : commands.slice(done));
 }
 
-function* readAtHome(caller: Caller, commands: readonly Command[]): Task {
+/** `onReply` gets the final replies in order. */
+export function* readAtHome(caller: Caller, commands: readonly Command[], onReply: typeof deliver = deliver): Task {
   const { upstream, shared } = caller;
   const isWait = commands[0]?.kind === "wait";
-  const hedging = isWait ? undefined : commands.every(({ kind }) => kind === "lookup") ? "cheap" : "costly";
+  const hedging = isWait ? undefined : commands.every(isCheap) ? "cheap" : "costly";
   let done = 0;
   let failure: Frame | undefined;
   const take = (reply: Frame): void => {
@@ -28,7 +31,7 @@ function* readAtHome(caller: Caller, commands: readonly Command[]): Task {
       const command = commands[done] as Command;
       done += 1;
       if (command.kind === "read" && !isError(reply)) noteEffect(caller, command);
-      deliver(caller, command, reply);
+      onReply(caller, command, reply);
     }
   };
   while (upstream.isCurrent || (yield* upstream.connect())) {
@@ -53,7 +56,7 @@ function* readAtHome(caller: Caller, commands: readonly Command[]): Task {
   }
   const error = upstream.pause.expire();
   for (const command of commands.slice(done)) {
-    deliver(caller, command, error);
+    onReply(caller, command, error);
     // A client may ignore that WATCH has failed, and its transaction must then fail too.
     if (command.spec?.name === "watch") noteEffect(caller, command);
   }

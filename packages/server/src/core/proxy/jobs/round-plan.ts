@@ -1,4 +1,4 @@
-import { coverageProbe, ORDERED_KEYS_MAX } from "../../base/index.ts";
+import { coverageProbe, MIB, ORDERED_KEYS_MAX } from "../../base/index.ts";
 import { type CommandSpec, slotOfKey } from "../../execution/commands/index.ts";
 import { scriptIdOf } from "../../service/dispatch/scripts/index.ts";
 import type { Command } from "../wire/index.ts";
@@ -6,18 +6,25 @@ import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, ROUND_COMMANDS_MAX } from "./batch
 import type { Caller } from "./caller.ts";
 import { Part } from "./part.ts";
 import { commonShard, hasSeveralShards, NO_SHARD, orderOf, shardOf } from "./shards.ts";
-import { isTransaction, mayJoinRound, peekTransaction, type Unit } from "./unit.ts";
+import { commandsOf, isKeyless, isTransaction, mayJoinRound, peekTransaction, type Unit } from "./unit.ts";
 
 /** A client that would have to wait for the coordinator more often than this is faster with whole rounds there. */
 const CROSS_SHARD_SHARE_MAX = 1 / 16;
 const AVERAGED_UNITS = 256;
+/** Bounded reads join no round while the proxy's sessions store this much, which is an eighth of one shard's limit. */
+const STORED_REPLY_BYTES_MAX = 8 * MIB;
 
 /** What the plan needs to know about a unit. One object serves for all units of a round. */
 class Traits {
   shard: number | undefined;
   commands = 0;
   lookups = 0;
+  boundedReads = 0;
   bytes = 0;
+  /** One of its commands has recently exceeded its limits. */
+  isExcluded = false;
+  hasScript = false;
+  publishes = false;
   isLong = false;
   /** It has a script that has not shown yet that it stays in its shard. */
   mayLeaveShard = false;
@@ -26,7 +33,8 @@ class Traits {
 
   read(caller: Caller, unit: Unit): void {
     this.shard = undefined;
-    this.commands = this.lookups = this.bytes = 0;
+    this.commands = this.lookups = this.boundedReads = this.bytes = 0;
+    this.isExcluded = this.hasScript = this.publishes = false;
     this.isLong = this.mayLeaveShard = this.isUnpredictable = false;
     if (isTransaction(unit)) for (const command of unit.commands) this.#add(caller, command);
     else this.#add(caller, unit);
@@ -34,9 +42,14 @@ class Traits {
 
   #add(caller: Caller, command: Command): void {
     const { kind, spec, args, bytes } = command;
-    this.shard = commonShard(this.shard, shardOf(caller, command));
+    if (!isKeyless(command) || !hasSeveralShards(caller))
+      this.shard = commonShard(this.shard, shardOf(caller, command));
     this.commands += 1;
     this.lookups += Number(kind === "lookup");
+    this.boundedReads += Number(kind === "boundedRead");
+    this.isExcluded ||= command.isBounded && caller.costs.excludes(command);
+    this.hasScript ||= kind === "script";
+    this.publishes ||= kind === "publish";
     this.bytes += bytes.length;
     this.isLong ||= kind === "longWrite";
     // A read-only script may take too long for a lane of reads, and EVAL_RO keeps its source on only one node.
@@ -61,18 +74,23 @@ class Traits {
 export class RoundPlan {
   readonly parts: Part[] = [];
   crossShardPart: Part | undefined;
-  /** The part of each command that was taken. */
-  readonly partOf: Part[] = [];
+  /** The part of each command that was taken. It is undefined for one that follows the round. */
+  readonly partOf: (Part | undefined)[] = [];
   /** The number of units with a write that may be long. */
   longWrites = 0;
-  hasOnlyLookups = true;
+  hasOnlyReads = true;
+  hasKeylessCommands = false;
   /** The number of commands that go to the coordinator only because of their order. */
   orderedCommands = 0;
   readonly #caller: Caller;
   readonly #order: ReturnType<typeof orderOf>;
   readonly #isWhole: boolean;
   readonly #next: Traits = new Traits();
+  /** It is defined if all nodes know the options BOUNDED and DEFERRED. */
+  readonly #clusterId: string | undefined;
   #lookupsLeft: number;
+  #boundedReadsLeft: number;
+  #publishes = false;
   #bytes = 0;
   /** A script may still need other shards, so the round uses only one. */
   #hasBarrier = false;
@@ -93,7 +111,13 @@ export class RoundPlan {
       caller.crossShardShare > CROSS_SHARD_SHARE_MAX;
     // A stored reply may be older than the node's tracking of its keys, so a client that caches must not get one.
     this.#lookupsLeft = isTracking ? 0 : caller.costs.lookupsMax;
+    const site = caller.shared.sites.active;
+    this.#clusterId = site?.view?.hasRoundOptions === true ? site.view.clusterId : undefined;
+    const mayBound = this.#clusterId !== undefined && (site?.sessions.replyBytes ?? 0) < STORED_REPLY_BYTES_MAX;
+    this.#boundedReadsLeft = mayBound && !isTracking ? caller.costs.boundedReadsMax : 0;
     for (let unit = this.#peek(); unit !== undefined && this.#take(unit); unit = this.#peek());
+    // Only the messages must stay on the proxy's node, and they follow the parts.
+    caller.input.isPinned = false;
     if (this.parts.length > 1) coverageProbe("proxy: round split by shard");
     const whole = this.#order === "yes" && hasSeveralShards(caller) ? this.parts[0] : undefined;
     if (whole?.shard === NO_SHARD) whole.isForOrder = 2 * this.orderedCommands > this.partOf.length;
@@ -103,12 +127,27 @@ export class RoundPlan {
   #peek(): Unit | undefined {
     const { input, upstream, shared } = this.#caller;
     const next = input.peek();
-    if (next?.kind !== "multi") return next !== undefined && mayJoinRound(next) ? next : undefined;
+    if (next === undefined || mayJoinRound(next)) return next;
     const { state, watchedKey } = upstream;
-    const mayJoin = state?.needsAuthentication === false && !state.isTracking && watchedKey === undefined;
-    // MONITOR must show where each transaction begins and ends.
-    const isMonitored = shared.sites.probeOf(upstream.target)?.view?.lanes?.isMonitored === true;
-    return mayJoin && !isMonitored ? peekTransaction(input) : undefined;
+    if (state?.needsAuthentication !== false || state.isTracking || watchedKey !== undefined) return undefined;
+    // MONITOR must show the order of the commands, and where each transaction begins and ends.
+    if (shared.sites.probeOf(upstream.target)?.view?.lanes?.isMonitored === true) return undefined;
+    if (next.kind === "multi") return peekTransaction(input);
+    return isKeyless(next) ? next : undefined;
+  }
+
+  /** Whether the next unit is within the limits of the round, and overtakes no message. */
+  #admits(unit: Unit): boolean {
+    const { costs, upstream } = this.#caller;
+    const next = this.#next;
+    if (next.isExcluded || next.lookups > this.#lookupsLeft || next.boundedReads > this.#boundedReadsLeft) return false;
+    if (next.isLong && this.longWrites >= costs.longWritesMax) return false;
+    if (next.hasScript && !this.mayAddScript()) return false;
+    // A subscriber would get its own message before the replies to earlier commands.
+    if (next.publishes && upstream.state?.isSubscribed === true) return false;
+    if (next.publishes && isTransaction(unit) && this.#clusterId === undefined) return false;
+    const { length } = this.partOf;
+    return length === 0 || (length < BATCH_COMMANDS_MAX && this.#bytes + next.bytes <= BATCH_BYTES_MAX);
   }
 
   #take(unit: Unit): boolean {
@@ -116,11 +155,17 @@ export class RoundPlan {
     const next = this.#next;
     next.read(caller, unit);
     const isSlow = (next.isLong || this.longWrites > 0) && !caller.costs.areLongWritesShort;
-    if (next.lookups > this.#lookupsLeft || (isSlow && this.partOf.length > 0)) return false;
-    if (next.isLong && this.longWrites >= caller.costs.longWritesMax) return false;
+    if ((isSlow && this.partOf.length > 0) || !this.#admits(unit)) return false;
     this.#bytes += next.bytes;
-    if (this.partOf.length >= BATCH_COMMANDS_MAX || (this.#bytes > BATCH_BYTES_MAX && this.partOf.length > 0))
-      return false;
+    this.#publishes ||= next.publishes;
+    this.hasKeylessCommands ||= next.publishes;
+    if (!isTransaction(unit) && isKeyless(unit)) {
+      caller.input.take();
+      this.partOf.push(undefined);
+      this.hasKeylessCommands = true;
+      this.hasOnlyReads &&= !next.publishes;
+      return true;
+    }
     const shard = this.#shardOfNext();
     const part = this.#isWhole ? this.#wholeWith(shard) : this.#partFor(unit, shard);
     if (part === undefined) return false;
@@ -135,8 +180,9 @@ export class RoundPlan {
     if (isTransaction(unit)) coverageProbe("proxy: transaction in a round");
     if (shard !== NO_SHARD && !isSlow) this.orderedCommands += count;
     this.#lookupsLeft -= next.lookups;
+    this.#boundedReadsLeft -= next.boundedReads;
     this.longWrites += Number(next.isLong);
-    this.hasOnlyLookups &&= next.lookups === count;
+    this.hasOnlyReads &&= next.lookups + next.boundedReads === count;
     if (hasSeveralShards(caller)) this.#countUnit(shard === NO_SHARD);
     return true;
   }
@@ -152,19 +198,21 @@ export class RoundPlan {
 
   /** Only a lane shows whether a script stays in its shard. Without one, it would be a barrier forever. */
   #shardOfNext(): number {
-    const { shard = NO_SHARD, mayLeaveShard } = this.#next;
+    // A transaction without keys can join any part.
+    const { shard = this.parts.at(-1)?.shard ?? NO_SHARD, mayLeaveShard } = this.#next;
     if (!mayLeaveShard || this.#order === "yes") return shard;
     return this.#caller.lanes.mayReach(shard) ? shard : NO_SHARD;
   }
 
-  /** A long write at the coordinator would hold up all cross-shard requests, so it goes there only if it must. */
+  /** A long write at the coordinator would hold up all cross-shard requests, so without bounds it goes there only if it must. */
   #fits({ commands, hasLongWrite }: Part, shard: number): boolean {
     if (commands.length + this.#next.commands > ROUND_COMMANDS_MAX) return false;
+    if (this.#clusterId !== undefined) return true;
     return shard !== NO_SHARD || !(hasLongWrite || this.#next.isLong) || !hasSeveralShards(this.#caller);
   }
 
   #newPart(shard: number): Part {
-    const part = new Part(this.#caller, shard);
+    const part = new Part(this.#caller, shard, this.#clusterId);
     this.parts.push(part);
     return part;
   }
@@ -195,13 +243,18 @@ export class RoundPlan {
 
   #crossShardPartWith(unit: Unit): Part | undefined {
     if (this.crossShardPart === undefined) {
-      this.crossShardPart = new Part(this.#caller, NO_SHARD);
+      this.crossShardPart = new Part(this.#caller, NO_SHARD, this.#clusterId);
       if (this.#order === "slot") this.#crossShardSlots = new Set();
     } else if (!this.#fits(this.crossShardPart, NO_SHARD)) return undefined;
     const slots = this.#crossShardSlots && slotsOf(unit);
     if (slots === undefined) this.#crossShardSlots = undefined;
     else for (const slot of slots) this.#crossShardSlots?.add(slot);
     return this.crossShardPart;
+  }
+
+  /** A script's messages would overtake those that follow the round. */
+  mayAddScript(): boolean {
+    return !this.#publishes;
   }
 
   /** Whether a unit of one shard may run before the round's cross-shard units. */
@@ -214,7 +267,7 @@ export class RoundPlan {
 /** Returns undefined if the unit may use keys that it does not name, or names too many to be ordered by slot. */
 function slotsOf(unit: Unit): number[] | undefined {
   const slots: number[] = [];
-  for (const { keys } of isTransaction(unit) ? unit.commands : [unit]) {
+  for (const { keys } of commandsOf(unit)) {
     if (keys === undefined || slots.length + keys.length > ORDERED_KEYS_MAX) return undefined;
     for (const key of keys) slots.push(slotOfKey(key));
   }

@@ -1,5 +1,5 @@
 /**
- * A *round* is the writes that a client has sent while its previous job was in flight, with the lookups among them. They
+ * A *round* is the writes that a client has sent while its previous job was in flight, with the reads among them. They
  * are sent as one transaction under one sequence number, so a repetition can neither reorder them nor run a part twice.
  */
 
@@ -8,6 +8,7 @@ import type { Command, Frame } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 import { attemptOnLanes, awaitSlowLane } from "./lane-attempts.ts";
+import { lateCommandsOf, runLateCommands } from "./late-commands.ts";
 import { Part } from "./part.ts";
 import type { RoundPlan } from "./round-plan.ts";
 import { NO_SHARD } from "./shards.ts";
@@ -77,12 +78,15 @@ export function* runRound(caller: Caller, plan: RoundPlan): Task {
   const fromMs = shared.env.monotonicMs();
   yield* runParts(caller, parts);
   if (crossShardPart !== undefined) yield* runParts(caller, [crossShardPart]);
-  costs.onRoundEnd(shared.env.monotonicMs() - fromMs, plan.longWrites, shared.order.fastestWriteMs);
+  if (parts.length > 0 || crossShardPart !== undefined)
+    costs.onRoundEnd(shared.env.monotonicMs() - fromMs, plan.longWrites, shared.order.fastestWriteMs);
   shared.counts.orderedCommands += plan.orderedCommands;
   for (const { replies } of parts) replies.reverse();
   crossShardPart?.replies.reverse();
-  for (let at = 0; at < partOf.length; at += 1)
-    deliver(caller, input.taken[at] as Command, partOf[at]?.replies.pop() as Frame);
+  const replies = partOf.map((part) => part?.replies.pop());
+  const late = plan.hasKeylessCommands ? lateCommandsOf(input.taken, replies) : [];
+  if (late.length > 0) yield* runLateCommands(caller, late, replies);
+  for (let at = 0; at < replies.length; at += 1) deliver(caller, input.taken[at] as Command, replies[at] as Frame);
   caller.upstream.clearCacheIfInDoubt();
 }
 

@@ -47,6 +47,7 @@ export function* runSubscriptions(caller: Caller, first: Command): Task {
   const commands = gather(caller, [first], BATCH_COMMANDS_MAX, ({ kind }) => kind === "subscription");
   const result = yield* changeState(caller, commands, 0);
   if (result === undefined) return;
+  caller.upstream.nextCommand.onCommand(first, undefined, undefined);
   for (const frame of result.extras) if (!isError(frame) || output.repliesToSuppress === 0) output.push(frame);
   output.repliesToSuppress = Math.max(0, output.repliesToSuppress - commands.length);
   shared.counts.commands += commands.length;

@@ -14,7 +14,7 @@ import { Attempts, type Verdict } from "./attempts.ts";
 import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
-export const GUARD: Uint8Array = encodeCommand(["SHERD.ROUND", "GUARD"]);
+const GUARD: Uint8Array = encodeCommand(["SHERD.ROUND", "GUARD"]);
 export const OK: Frame = latin1Bytes("+OK\r\n");
 export const QUEUED: Frame = latin1Bytes("+QUEUED\r\n");
 const ABORTED = latin1Bytes("-EXECABORT Transaction discarded because of previous errors.\r\n");

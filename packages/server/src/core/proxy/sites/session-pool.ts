@@ -21,6 +21,8 @@ export interface Session {
   /** The last sequence number that was used. */
   sequence: number;
   returnedMs: number;
+  /** The size of the reply that the shard stores for that number. */
+  replyBytes: number;
   /**
    * An attempt without a reply may still arrive. The session must then expire instead of being closed. Closing would erase
    * the record of its numbers, and a move of slots could bring back an older copy, in which the attempt would run.
@@ -40,6 +42,8 @@ const closeCommand = (slot: number, id: string | number, base: number): Uint8Arr
 export class SessionPool {
   /** The number of sessions that are idle or lent. */
   size = 0;
+  /** The size of the replies that the shards store for those sessions. */
+  replyBytes = 0;
   #slots: Topology["slots"] = [];
   /** Each list has the most recently returned session last. */
   readonly #idle: Map<number, Session[]> = new Map();
@@ -96,9 +100,15 @@ export class SessionPool {
       openedMs: nowMs,
       sequence: base,
       returnedMs: nowMs,
+      replyBytes: 0,
       hasStrayAttempt: false,
       owner,
     };
+  }
+
+  onReply(session: Session, bytes: number): void {
+    this.replyBytes += bytes - session.replyBytes;
+    session.replyBytes = bytes;
   }
 
   /** The caller must be sure that no attempt with the session's last number can still take effect. */
@@ -115,6 +125,7 @@ export class SessionPool {
   retire(session: Session, owner: object): void {
     this.handOver(session, owner, undefined);
     this.size -= 1;
+    this.onReply(session, 0);
     if (!session.hasStrayAttempt && this.#retired.length < RETIRED_MAX) this.#retired.push(session);
   }
 

@@ -13,7 +13,11 @@ function parsed(words: readonly string[]): Command {
 
 test.each([
   ["GET k", "lookup"],
-  ["HGETALL k", "read"],
+  ["HGETALL k", "boundedRead"],
+  ["OBJECT ENCODING k", "read"],
+  ["MEMORY USAGE k", "read"],
+  ["SORT_RO k BY w*", "read"],
+  ["PING", "echo"],
   ["SET k", "longWrite"],
   ["GET", "read"],
   ["SET k v", "write"],
@@ -22,7 +26,7 @@ test.each([
   ["EVALSHA_RO sha 0", "script"],
   ["BLPOP k 0", "blocking"],
   ["BLPOP k never", "write"],
-  ["XREAD STREAMS k 0", "read"],
+  ["XREAD STREAMS k 0", "boundedRead"],
   ["XREAD BLOCK 5 STREAMS k 0", "blocking"],
   ["XREADGROUP GROUP g c STREAMS k >", "longWrite"],
   ["SPUBLISH c m", "publish"],
@@ -53,7 +57,7 @@ test("the local commands that are repeated are those without an effect that a re
     .filter(({ name, arity }) => {
       const names = name.split("|");
       const { kind, reply } = parsed([...names, ...Array.from({ length: Math.abs(arity) - names.length }, () => "0")]);
-      return kind === "read" && reply === undefined;
+      return (kind === "read" || kind === "echo") && reply === undefined;
     });
   const expected = `acl|cat acl|dryrun acl|genpass acl|getuser acl|list acl|users acl|whoami asking client|caching client|capa
     client|getname client|getredir client|id client|info client|list client|no-touch client|reply

@@ -15,7 +15,9 @@ import {
   findCommand,
   findSubcommand,
   isWrite,
+  mayBeLogged,
   mayBeLong,
+  needsBounds,
   proxyCommands,
   searchCommands,
   word,
@@ -26,6 +28,8 @@ import { errorFrame, type Frame } from "./frames.ts";
 /**
  * - `read`: repeating it does no harm.
  * - `lookup`: a short read of keys, which may join a round and use a lane.
+ * - `boundedRead`: any other read that may be logged. It joins a round only within limits, which the shard enforces.
+ * - `echo`: PING, ECHO and TIME, which need no shard, and end no round.
  * - `wait`: a read that may last long, and is therefore interrupted when its client goes.
  * - `publish`: it is repeated like a read, but must not be repeated because of another command.
  * - `write`, `script`: they are numbered, and may share a round.
@@ -41,6 +45,8 @@ import { errorFrame, type Frame } from "./frames.ts";
 export type CommandKind =
   | "read"
   | "lookup"
+  | "boundedRead"
+  | "echo"
   | "wait"
   | "publish"
   | "write"
@@ -86,6 +92,11 @@ export class Command {
   get mayWrite(): boolean {
     const { kind, spec } = this;
     return kind === "unrepeatable" || this.isOnAllShards || (spec !== undefined && isWrite(spec));
+  }
+
+  /** In a round that is sent with BOUNDED, it has the limits of a logged read. */
+  get isBounded(): boolean {
+    return this.kind === "boundedRead" || this.kind === "longWrite" || (this.kind === "script" && !this.mayWrite);
   }
 
   get isOnAllShards(): boolean {
@@ -167,16 +178,13 @@ const SETTINGS: ReadonlySet<string> = new Set(
 /** The administrative commands that only report. */
 const REPORTS = /\|(get|getuser|list|len|users|dryrun|status|latest|history|histogram|doctor|graph|replicas|slaves)$/;
 
-/** OBJECT and BF.DEBUG describe how one replica holds a key, so they do not belong into the log. */
-const isLookup = ({ name, duration }: CommandSpec): boolean =>
-  duration !== "long" && typeof duration !== "function" && !/^(object\||bf\.debug)/.test(name);
-
 /** The kind of a command, before its arguments are considered. A local command is `unrepeatable` if it is in doubt. */
 function kindOf(spec: CommandSpec): CommandKind {
   const { name, family, flags, opcode, channels } = spec;
   if (spec.blocks !== undefined) return "blocking";
   if (spec.hasUndeclaredKeys === true) return "script";
-  if (opcode > 0) return isWrite(spec) ? "write" : isLookup(spec) ? "lookup" : "read";
+  if (opcode > 0) return isWrite(spec) ? "write" : "read";
+  if (name === "ping" || name === "echo" || name === "time") return "echo";
   if (name === "multi" || name === "sync") return name;
   if (name === "wait" || name === "waitaof") return "wait";
   if (SETTINGS.has(name)) return "setting";
@@ -225,5 +233,6 @@ function kindWith(spec: CommandSpec, args: readonly Uint8Array[]): CommandKind {
   let kind = KINDS.get(spec) as CommandKind;
   if (kind === "blocking" && !(isValid(spec, args) && spec.blocks?.(args) !== undefined))
     kind = isWrite(spec) ? "write" : "read";
+  if (kind === "read" && mayBeLogged(spec, args)) return needsBounds(spec, args) ? "boundedRead" : "lookup";
   return kind === "write" && mayBeLong(spec, args) ? "longWrite" : kind;
 }

@@ -93,6 +93,23 @@ export class CommandBudget {
     this.#workGranted = workMax;
   }
 
+  withinWork<Result>(workMax: number, run: () => Result): Result | undefined {
+    const heldRows = Math.max(0, this.lookupsLeft - Math.floor(workMax / ROW_WORK_BYTES));
+    const heldWork = Math.max(0, this.workLeft - workMax);
+    this.#grant(-heldRows, -heldWork);
+    const result = run();
+    const isExceeded = this.lookupsLeft < 0 || this.workLeft < 0;
+    this.#grant(heldRows, heldWork);
+    return isExceeded ? undefined : result;
+  }
+
+  #grant(rows: number, work: number): void {
+    this.lookupsLeft += rows;
+    this.#rowsGranted += rows;
+    this.workLeft += work;
+    this.#workGranted += work;
+  }
+
   /** The work of the run so far, including its lookups. It is 0 for a run without limits. */
   get usedWorkBytes(): number {
     if (this.limits === NO_LIMITS) return 0;

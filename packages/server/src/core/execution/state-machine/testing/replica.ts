@@ -99,7 +99,7 @@ function parse(line: string): [opcode: number, args: Uint8Array[]] {
   return [shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given).opcode, given];
 }
 
-/** A line `key@version` or `key@version@deadline` watches a key. A line `1 get key` runs in database 1. */
+/** A line `key@version` or `key@version@deadline` watches a key. A line `1 get key` runs in database 1, and `bounded get key` has bounds. */
 function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
   const encoder = new TransactionEncoder();
   const watched = lines
@@ -107,8 +107,8 @@ function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
     .map((line) => line.split("@") as [string, string, string?]);
   for (const line of lines) {
     if (line.includes("@")) continue;
-    const [, database = 0, command = ""] = /^(?:(\d+) )?(.*)$/s.exec(line) ?? [];
-    encoder.add(...parse(command), Number(database));
+    const [, database = 0, bounded, command = ""] = /^(?:(\d+) )?(bounded )?(.*)$/s.exec(line) ?? [];
+    encoder.add(...parse(command), Number(database), bounded !== undefined);
   }
   const versions = watched.map(([key, version]) => ({ key: latin1Bytes(key), version: Number(version) }));
   return [transactions.grow.opcode, [encoder.finish(versions, Number(watched[0]?.[2] ?? 0))]];

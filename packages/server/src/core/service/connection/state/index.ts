@@ -14,4 +14,5 @@ export { BACKLOG_BYTES_EXEMPT, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./input-b
 export { CLIENTS_PER_ITERATION_MIN, COMMANDS_PER_CLOCK_CHECK } from "./intake-time-slice.ts";
 export { MONITOR_OUTPUT_BYTES_MAX } from "./monitors.ts";
 export type { ReplicaWait, WaitCondition, WaitDone } from "./replica-waits.ts";
+export { boundsRounds } from "./round-rules.ts";
 export { isExpensive, SCARCITY_THRESHOLD, SharedState } from "./shared-state.ts";

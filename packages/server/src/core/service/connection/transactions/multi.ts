@@ -15,6 +15,7 @@ import {
   crossKeyError,
   type ErrorReply,
   err,
+  needsBounds,
   type Reply,
   type ShardOf,
   TransactionEncoder,
@@ -77,6 +78,10 @@ export class Multi {
   hasLostWatch = false;
   /** A proxy has made it of several commands and transactions, in order to keep their order. */
   isJoined = false;
+  /** The commands that may be long have the limits of logged reads. */
+  isBounded = false;
+  /** A proxy sends the messages itself once the transaction has committed. */
+  defersMessages = false;
   /** The internal command that carries the transaction. Its variant says whether it reads, writes, or may add data. */
   spec: CommandSpec = transactions.read;
   /** The transaction's first key. Its slot gets the multi-slot flag if other keys are in other slots. */
@@ -158,7 +163,9 @@ export class Multi {
     if (error !== undefined || this.aborted) return error;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
-    if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return transactionTooLarge(this.limits);
+    const isBounded = this.isBounded && needsBounds(spec, args);
+    if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot), isBounded))
+      return transactionTooLarge(this.limits);
     this.costs.add(spec, args);
     this.#hasMultiSlotCommand ||= hasMultiSlotFlag(location.slot);
     this.addLocation(location);

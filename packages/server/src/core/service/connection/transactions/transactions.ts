@@ -9,6 +9,7 @@ import {
   errorReply,
   findSubcommand,
   isWrite,
+  NIL,
   noEffectError,
   OK,
   proxyCommands,
@@ -18,7 +19,6 @@ import {
   SYNTAX_ERROR,
   slotOfKey,
   transactions,
-  word,
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
@@ -37,11 +37,19 @@ import {
 } from "../checks/index.ts";
 import type { LocalCommands } from "../handlers/index.ts";
 import { type InFlightRequest, PendingLocalCommand, TO_COORDINATOR } from "../requests/index.ts";
-import { type Client, isExpensive, PUBLISHES, type SharedState, type TransactionState } from "../state/index.ts";
+import {
+  boundsRounds,
+  type Client,
+  isExpensive,
+  PUBLISHES,
+  type SharedState,
+  type TransactionState,
+} from "../state/index.ts";
 import { commandOnAllShards, queuedSearchCommand } from "./all-shards.ts";
 import { ExecRequest, runLocalAndMerge } from "./exec-request.ts";
 import { Multi, transactionTooLarge } from "./multi.ts";
 import { isLocal } from "./queued.ts";
+import { parseRoundOptions } from "./round-options.ts";
 import { Watches } from "./watches.ts";
 
 /**
@@ -223,20 +231,21 @@ export class Transactions implements TransactionState {
    * Handles SHERD.ROUND. A proxy sends the transaction's commands without waiting for this reply, so a transaction is
    * open afterwards in every case. Otherwise they would run one by one, and without a sequence number.
    */
-  #round([guard, watchLost, key, ...rest]: readonly Uint8Array[]): Reply {
-    if (guard === undefined && this.#multi === undefined) return this.#begin(true);
+  #round(args: readonly Uint8Array[]): Reply {
+    const options = parseRoundOptions(args);
     if (this.#multi === undefined) {
-      this.#begin(false);
+      const opens = options?.isGuard === false;
+      this.#begin(opens);
+      if (!opens) this.abort();
+    } else if (options?.isGuard === false) {
       this.abort();
+      return SYNTAX_ERROR;
     }
-    const isGuard = guard !== undefined && word(guard) === "guard" && rest.length === 0;
-    if (isGuard && watchLost === undefined) return OK;
-    if (isGuard && key === undefined && word(watchLost as Uint8Array) === "joined") {
-      (this.#multi as Multi).isJoined = true;
-      return OK;
-    }
-    const isLost = isGuard && key !== undefined && word(watchLost as Uint8Array) === "watch-lost";
-    const error = isLost ? this.#loseWatch(this.#multi as Multi, key) : SYNTAX_ERROR;
+    const multi = this.#multi as Multi;
+    multi.isJoined ||= options?.isJoined === true;
+    multi.isBounded ||= options?.isBounded === true && boundsRounds(this.#shared.node);
+    multi.defersMessages ||= options?.isDeferred === true;
+    const error = options === undefined ? SYNTAX_ERROR : options.lostKey && this.#loseWatch(multi, options.lostKey);
     if (error !== undefined) this.abort();
     return error ?? OK;
   }
@@ -267,6 +276,7 @@ export class Transactions implements TransactionState {
     const copiedArgs = args.map((arg) => arg.slice());
     // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
     if (spec.name === "unwatch") return multi.addLocal(copiedArgs, () => OK);
+    if (multi.defersMessages && PUBLISHES.has(spec.name)) return multi.addLocal([], () => NIL);
     // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
     const selected = spec.name === "select" ? parseDatabase(copiedArgs[0] as Uint8Array) : undefined;
     const error = subcommandOrArityError(spec, copiedArgs) ?? (typeof selected === "number" ? undefined : selected);

@@ -21,6 +21,7 @@ import {
   NO_KEYS,
   type Reply,
 } from "../../types.ts";
+import { roundLimitError, runBounded } from "./bounded-commands.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
 /**
@@ -150,6 +151,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
       rows: new Overlay(context),
       items: [],
       bytes: 0,
+      boundedBytes: 0,
       objects: 0,
       isComplete: areWatchedUnchanged === true,
       next: undefined,
@@ -165,16 +167,21 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
       slices.progress = progress;
       abortCommand();
     }
-    const { spec, args, database } = progress.next.value;
+    const command = progress.next.value;
+    const { spec, args, database } = command;
     assert(spec.run !== undefined, "every queued command has a handler");
     if (!rows.charge(fixedWorkOf(args, context.level))) abortCommand();
     const commandDatabase = database ?? ownDatabase;
     const commandSlot = commandDatabase === undefined ? slot : rows.slotIn(commandDatabase, slot);
     rows.pages.beginCommand?.();
     rows.countsLookups = !spec.flags.includes("write");
-    const reply = runCommand(spec, rows, commandSlot, args, rows.missCount);
+    const reply =
+      command.isBounded === true
+        ? runBounded(context, progress, commandSlot, command)
+        : runCommand(spec, rows, commandSlot, args, rows.missCount);
     // The command's writes are charged too, and may have exceeded the work limit.
     if (!rows.charge(0)) abortCommand();
+    if (reply === undefined) return progress.isComplete ? roundLimitError(spec) : abortCommand();
     if (reply === ABORTED) progress.isComplete = false;
     if (reply === ABORTED || !progress.isComplete) continue;
     progress.bytes += rulesAt(context.level).hasLargeReplies ? replyBytes(reply) : replyBytesBelowLevel3(reply);

@@ -5,6 +5,7 @@
  *   u8 format version
  *   u32 number of watched keys, and for each: block key | u64 version of its row, or 0 if the key was missing
  *   u32 number of commands, and for each: u16 opcode | u32 number of arguments | a block for each argument
+ *     The opcode of a bounded command has its highest bit set.
  *   in versions 2 and 3: u8 database of each watched key, and then of each command
  *   in version 3: u64 time at which a field of a watched hash expires
  */
@@ -31,6 +32,10 @@ const COMMAND_HEADER_BYTES = 6;
 const WATCHED_HEADER_BYTES = 12;
 /** The format version, the two counts and the expiry time. */
 const FIXED_BYTES = 17;
+
+const BOUNDED = 0x8000;
+
+const plainOpcodeOf = (opcode: number): number => opcode % BOUNDED;
 
 /** A watched key and the version that its row had at the time of WATCH. */
 export interface Watched {
@@ -67,13 +72,13 @@ export class TransactionEncoder {
   }
 
   /** Appends a command. Returns false, without appending it, if the transaction would become too large. */
-  add(opcode: number, args: readonly Uint8Array[], database = 0): boolean {
+  add(opcode: number, args: readonly Uint8Array[], database = 0, isBounded = false): boolean {
     let bytes = COMMAND_HEADER_BYTES;
     for (const arg of args) bytes += BLOCK_HEADER_BYTES + arg.length;
     const { transactionCommandsMax, transactionBytesMax } = this.#limits;
     if (this.count >= transactionCommandsMax || this.bytes + bytes > transactionBytesMax) return false;
     const out = this.#commands;
-    out.u16(opcode);
+    out.u16(isBounded ? opcode + BOUNDED : opcode);
     out.u32(args.length);
     for (const arg of args) out.block(arg);
     this.#databases.push(database);
@@ -127,7 +132,7 @@ export function decodeTransaction(
     if (watched.length > REQUEST_LIMITS.watchedKeysMax || count > REQUEST_LIMITS.transactionCommandsMax)
       return undefined;
     for (let left = count; left > 0; left -= 1) {
-      if (commandOf(input.u16()) === undefined) return undefined;
+      if (commandOf(plainOpcodeOf(input.u16())) === undefined) return undefined;
       for (let more = input.u32(); more > 0; more -= 1) input.skip(input.u32());
     }
     const databases = format === VERSION ? undefined : input.take(watched.length + count);
@@ -178,7 +183,7 @@ class QueuedCommands implements TransactionBody {
     const input = new ByteReader(this.#bytes, this.#at);
     const keys: Uint8Array[] = [];
     for (let left = this.length; left > 0; left -= 1) {
-      const spec = this.#commandOf(input.u16()) as CommandSpec;
+      const spec = this.#commandOf(plainOpcodeOf(input.u16())) as CommandSpec;
       const count = input.u32();
       if (spec.keysIn !== undefined) {
         for (const key of spec.keysIn(Array.from({ length: count }, () => input.block()))) keys.push(key);
@@ -197,11 +202,13 @@ class QueuedCommands implements TransactionBody {
   *[Symbol.iterator](): Generator<QueuedCommand, void> {
     const input = new ByteReader(this.#bytes, this.#at);
     for (let position = 0; position < this.length; position += 1) {
-      const spec = this.#commandOf(input.u16()) as CommandSpec;
+      const opcode = input.u16();
+      const spec = this.#commandOf(plainOpcodeOf(opcode)) as CommandSpec;
       const args = new Array<Uint8Array>(input.u32());
       for (let at = 0; at < args.length; at += 1) args[at] = input.block();
       const database = this.#databases?.[position];
-      yield database === undefined ? { spec, args } : { spec, args, database };
+      const command = database === undefined ? { spec, args } : { spec, args, database };
+      yield opcode < BOUNDED ? command : { ...command, isBounded: true };
     }
   }
 }

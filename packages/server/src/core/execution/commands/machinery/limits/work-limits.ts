@@ -16,6 +16,11 @@ export interface WorkLimits {
    * the limit, the next `charge` returns false. A context without a memory limit lacks this method.
    */
   chargeBuffered?(bytes: number): void;
+  /**
+   * Runs a part of the command that may do at most `workMax` of the remaining work. Returns undefined if it needs more.
+   * Only the context of a whole command has this method, and not that of a transaction or script.
+   */
+  withinWork?<Result>(workMax: number, run: () => Result): Result | undefined;
   /** The maximum size of the reply, as measured by `replyBytes`. */
   readonly replyBytesMax: number;
 }

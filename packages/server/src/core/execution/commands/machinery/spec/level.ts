@@ -29,6 +29,7 @@ export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array
   let commands = 0;
   for (const part of spec.commandsIn(args)) {
     level = Math.max(level, levelOfOneCommand(part.spec, part.args));
+    if (part.isBounded === true) level = Math.max(level, firstLevelOf("boundsRounds"));
     commands += 1;
   }
   const { transactionCommandsMax, watchedKeysMax } = LEVEL_2_REQUEST_LIMITS;

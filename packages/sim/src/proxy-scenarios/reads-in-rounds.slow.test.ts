@@ -1,0 +1,262 @@
+/** Reads, messages and PING among the writes of a round. */
+import type { ProxyOptions } from "sherd/core/proxy";
+import { describe, expect, test } from "vitest";
+import { error, LaneScenario, sharedSite, TAGS, times } from "../testing/lane-scenario.ts";
+import type { Line, ProxiedSite } from "../testing/proxy-scenario.ts";
+
+const [oneShard, threeShards] = [sharedSite(1), sharedSite(3)];
+const GET_SCRIPT = "return(redis.call('get',KEYS[1]))";
+
+function start(site: ProxiedSite = oneShard(), options: Partial<ProxyOptions> = {}) {
+  const run = new LaneScenario(site, options);
+  const client = run.routed();
+  const direct = site.direct(run.node);
+  /** Returns the replies, and the numbers of numbered requests and of refused ones. */
+  const measure = (...lines: Line[]) => {
+    const { rounds } = run.proxy.counts;
+    // A hedge has the same sequence number, and gets the same refusal.
+    const refused = new Set<string | undefined>();
+    site.editReply = (text, { sent }) => {
+      if (text.includes("-ROUNDLIMIT")) refused.add(sent.match(/\d{10,}/g)?.at(-1));
+      return text;
+    };
+    const replies = client.ask(...lines);
+    site.editReply = undefined;
+    return { replies, rounds: run.proxy.counts.rounds - rounds, refusals: refused.size };
+  };
+  const subscribe = () => {
+    const subscriber = site.direct(run.node);
+    subscriber.ask("SUBSCRIBE c");
+    return (): string[] => {
+      run.runFor(50);
+      subscriber.events?.onClose();
+      return subscriber.replies.map((reply) => reply.replace(/^\[message c (.*)]$/, "$1"));
+    };
+  };
+  const fill = (key: string, count: number, bytes: number) =>
+    direct.ask(["RPUSH", key, ...times(count, () => ["x".repeat(bytes)])]);
+  return { run, site, client, direct, measure, subscribe, fill };
+}
+
+describe.each([
+  ["one shard", oneShard, undefined, 1],
+  ["ordered shards", threeShards, undefined, 1],
+  ["shards ordered by slot", threeShards, "slot", 3],
+] as const)("%s", (_name, siteOf, orderedPipelines, parts) => {
+  const open = () => start(siteOf(), { orderedPipelines });
+  const writes = TAGS.map((tag) => `INCR ${tag}n`);
+
+  test.each([
+    ["LRANGE {a}l 0 -1"],
+    ["XREAD COUNT 1 STREAMS {a}x 0"],
+    ["MULTI", "LRANGE {a}l 0 -1", "EXPIRE {a}l 99", "EXEC"],
+    ["MULTI", "INCR {a}m", "PUBLISH c m", "PING", "EXEC"],
+    ["LREM {a}l 1 a"],
+    ["PUBLISH c m"],
+    ["PING", "ECHO e"],
+  ])("%s ends no round, and gets the node's reply", (...guest) => {
+    const { direct, measure } = open();
+    const lines = times(10, () => [...writes, ...guest]);
+    const reset = () => direct.ask("FLUSHALL", "RPUSH {a}l a b", "XADD {a}x 1-1 f v");
+    reset();
+    const replies = direct.ask(...lines);
+    reset();
+    expect(measure(...lines)).toEqual({ replies, rounds: parts, refusals: 0 });
+  });
+
+  test.each<[string, number, number, Line]>([
+    ["reply", 100, 1_000, "LRANGE {a}l 0 -1"],
+    ["work", 1_200, 1_000, "LPOS {a}l none"],
+    ["script", 1, 1, ["EVAL_RO", "for i = 1, 999 do redis.call('llen', KEYS[1]) end return 1", "1", "{a}l"]],
+  ])(
+    "a read with too much %s leaves its round without effect, and then goes the ordinary way",
+    (name, count, bytes, read) => {
+      const { direct, measure, fill } = open();
+      fill("{a}l", count, bytes);
+      const [reply] = direct.ask(read);
+      const lines = [...writes, read, ...writes];
+      const repliesFrom = (from: number) => [...writes.map(() => `${from}`), reply, ...writes.map(() => `${from + 1}`)];
+      // By slot, a read-only script runs after the parts, and outside the log.
+      const refusals = name === "script" && orderedPipelines === "slot" ? 0 : 1;
+      expect(measure(...lines)).toMatchObject({ replies: repliesFrom(1), refusals });
+      expect(measure(...lines)).toMatchObject({ replies: repliesFrom(3), refusals: 0 });
+    },
+  );
+
+  test("a transaction with a large read runs once, without the limit", () => {
+    const { measure, fill } = open();
+    fill("{a}l", 100, 1_000);
+    const { replies, refusals } = measure(...writes, "MULTI", "LRANGE {a}l 0 -1", "INCR {a}n", "EXEC", ...writes);
+    expect([replies[6]?.length, replies[6]?.slice(-3), ...replies.slice(7), refusals]).toEqual([
+      100 * 1_001 + 5,
+      " 2]",
+      "3",
+      "2",
+      "2",
+      1,
+    ]);
+  });
+
+  test("messages keep their order, also with those of transactions and scripts", () => {
+    const { client, subscribe } = open();
+    const messages = subscribe();
+    const script = (text: string): Line => ["EVAL", "redis.call('publish', 'c', ARGV[1])", "1", "{b}k", text];
+    const replies = client.ask(
+      "PUBLISH c 1",
+      ...writes,
+      "MULTI",
+      "PUBLISH c 2",
+      "INCR {a}n",
+      "PUBLISH c 3",
+      "EXEC",
+      "PUBLISH c 4",
+      script("5"),
+      "PUBLISH c 6",
+      ...writes,
+      script("7"),
+    );
+    expect(replies.slice(8, 10)).toEqual(["[1 2 1]", "1"]);
+    expect(messages()).toEqual(["1", "2", "3", "4", "5", "6", "7"]);
+  });
+
+  const reads = ["LRANGE {a}l 0 -1", "GET {b}k", "PING", "HGETALL {c}h"];
+  test.each([["TIME"], ["PUBLISH c m"], [`EVAL_RO ${GET_SCRIPT} 1 {a}k`], ["MULTI", "LRANGE {a}l 0 -1", "EXEC"]])(
+    "a load of only reads and %s stays out of the log",
+    (...more) => {
+      const { site, measure, fill } = open();
+      fill("{a}l", 2, 1);
+      const node = site.hosts[0]!.node!;
+      const applied = (): number => {
+        site.scenario.runFor(100);
+        return node.map.shards.reduce((sum, { group }) => sum + node.replicaOf(group)!.stateMachine.commandCount!, 0);
+      };
+      const before = applied();
+      for (let turn = 0; turn < 20; turn += 1) expect(measure(...reads, ...more, ...reads).rounds).toBe(0);
+      // The shards log some work of their own, and the text of a script once.
+      expect(applied() - before).toBeLessThan(10);
+    },
+  );
+});
+
+test("a long write that is too large for the coordinator's round runs once, on its shard", () => {
+  const { direct, measure, fill } = start(threeShards());
+  fill("{a}l", 1_200, 1_000);
+  direct.ask("RPUSH {a}l y y");
+  const lines = ["INCR {b}n", "LREM {a}l 1 y", "INCR {c}n"];
+  expect(measure(...lines)).toEqual({ replies: ["1", "1", "1"], rounds: 4, refusals: 1 });
+  expect(measure(...lines)).toEqual({ replies: ["2", "1", "2"], rounds: 3, refusals: 0 });
+});
+
+test("the session stores a refusal, so a copy of the round cannot succeed once the value has shrunk", () => {
+  const { run, site, client, direct, fill } = start();
+  fill("l", 100, 1_000);
+  const wire = site.loseReply("BOUNDED", () => client.send("INCR n", "LRANGE l 0 -1"));
+  const request = wire.sent.slice(wire.sent.lastIndexOf("*2\r\n$11\r\nSHERD.ROUND"));
+  direct.ask("LTRIM l 0 0");
+  direct.events?.onData(Buffer.from(request, "latin1"));
+  expect(direct.take(4).at(-1)).toEqual(error("ROUNDLIMIT"));
+  wire.break();
+  expect(client.take(2)).toEqual(["1", `[${"x".repeat(1_000)}]`]);
+  run.runFor(100);
+  expect(direct.ask("GET n")).toEqual(["1"]);
+});
+
+test("only the read that was too large leaves the rounds, and it returns when its replies are small", () => {
+  const { measure, fill } = start();
+  fill("large", 100, 1_000);
+  const pairs = (read: string) => times(4, () => ["INCR n", read]);
+  expect(measure(...pairs("HGETALL h"), "LRANGE large 0 -1", ...pairs("HGETALL h"))).toMatchObject({ rounds: 3 });
+  const rounds = times(6, () => [measure(...pairs("LRANGE small 0 -1")).rounds]);
+  expect([rounds[0], rounds.at(-1)]).toEqual([4, 1]);
+});
+
+test("the replies of a round's reads are limited together, and their mean size then limits the rounds", () => {
+  const { measure, fill } = start();
+  fill("l", 30, 1_000);
+  const lines = times(10, () => ["INCR n", "LRANGE l 0 -1"]);
+  expect(measure(...lines).refusals).toBe(1);
+  for (let turn = 0; turn < 2; turn += 1) measure(...lines);
+  expect(measure(...lines)).toMatchObject({ rounds: 3, refusals: 0 });
+});
+
+test("reads join no round while the sessions store many replies", () => {
+  const { run, site, measure, fill } = start();
+  fill("l", 60, 1_000);
+  const others = times(40, () => [run.connect()]);
+  for (const other of others) other.ask("PING");
+  for (const other of others) other.send("INCR n", ...times(4, () => ["LRANGE l 0 -1"]));
+  for (const other of others) other.take(5);
+  const lines = ["INCR n", "HGETALL h", "INCR n"];
+  expect(measure(...lines).rounds).toBe(2);
+  site.scenario.runFor(61_000);
+  expect(measure(...lines).rounds).toBe(1);
+});
+
+test("a message follows the writes before it, and costs them neither their lane nor their hedge", () => {
+  const { run, site, client, direct, subscribe } = start();
+  const lines = ["INCR n", "PUBLISH c m", "INCR n"];
+  expect(run.trace(client, ...lines)).toEqual({ replies: ["1", "0", "2"], onLanes: 2, fallbacks: 0 });
+  const messages = subscribe();
+  const lane = site.delayRequest("INCR", () => client.send(...lines));
+  site.before("INCR", (home) => {
+    home.delayed = [];
+  });
+  run.runFor(200);
+  expect(messages()).toEqual([]);
+  const { hedges } = run.proxy.counts;
+  expect(client.take(3, 2_000)).toEqual(["3", "0", "4"]);
+  expect(run.proxy.counts.hedges).toBe(hedges + 1);
+  lane.deliver();
+  expect(direct.ask("GET n")).toEqual(["4"]);
+});
+
+test("a transaction whose reply is lost publishes once", () => {
+  const { site, client, subscribe } = start();
+  const messages = subscribe();
+  site.loseReply("DEFERRED", () => client.send("MULTI", "INCR n", "PUBLISH c m", "EXEC")).break();
+  expect(client.take(4).at(-1)).toBe("[1 1]");
+  expect(messages()).toEqual(["m"]);
+});
+
+test.each([
+  ["a command is denied", "-decr"],
+  ["the channel is denied", "resetchannels &c"],
+  ["MULTI is denied", "-multi"],
+  ["EXEC is denied", "-exec"],
+  ["PING is denied", "-ping"],
+])("a transaction publishes as it would directly if %s", (_name, rules) => {
+  const { run, site, direct: admin, subscribe } = start();
+  admin.ask(`ACL SETUSER app reset on >pw ~* &* +@all ${rules}`);
+  run.runFor(300);
+  const [direct, client] = [site.direct(), run.routed("AUTH app pw")];
+  direct.ask("AUTH app pw");
+  const lines = [
+    "PUBLISH c 1",
+    "INCR n",
+    "PING",
+    "MULTI",
+    "PUBLISH c 2",
+    "DECR n",
+    "PUBLISH d 3",
+    "PING",
+    "EXEC",
+    "PUBLISH c 4",
+  ];
+  const [expected, actual] = [direct, client].map((each) => {
+    const messages = subscribe();
+    return [each.ask(...lines), messages(), admin.ask("GETDEL n")];
+  });
+  expect(actual).toEqual(expected);
+});
+
+test("a cluster that does not announce the options gets none, and only short reads join its rounds", () => {
+  const { run, site, client, subscribe } = start();
+  site.editReply = (text) => text.replace('"hasRoundOptions":true', '"hasRoundOptions":null');
+  run.runFor(600);
+  const messages = subscribe();
+  const { rounds } = run.proxy.counts;
+  const lines = ["INCR n", "PUBLISH c 1", "GET n", "INCR n", "HGETALL h", "MULTI", "INCR n", "PUBLISH c 2", "EXEC"];
+  expect(client.ask(...lines)).toEqual(["1", "1", "1", "2", "[]", "OK", "QUEUED", "QUEUED", "[3 1]"]);
+  expect([messages(), run.proxy.counts.rounds - rounds]).toEqual([["1", "2"], 2]);
+  expect(site.wires.filter(({ sent }) => /BOUNDED|DEFERRED/.test(sent))).toEqual([]);
+});
