@@ -12,12 +12,14 @@ test.each([
   ["replies that are large together", Array(9).fill("bounded lrange small 0 -1").join(" ; "), false],
   ["much work", "bounded lpos large none", false],
   ["much work in a write", "bounded lrem large 0 none", false],
+  ["large values", "bounded sintercard 2 a b", false],
   ["much work together", Array(60).fill("bounded lpos small none").join(" ; "), true],
   ["much work after a bounded command", "bounded lpos small none ; lpos large none", true],
 ])("replicas with and without cached rows agree on a transaction with %s", (_name, line, commits) => {
   const [warm, cold] = [1 << 30, 0].map((cacheBytes) => {
     const log = new Entries().raise();
     log.add(push("small", 30), push("large", 1_200));
+    for (const key of ["a", "b"]) log.add(`sadd ${key} ${"x".repeat(700_000)}`);
     const replica = new Replica(cacheBytes);
     replica.apply(log);
     replica.flush();

@@ -96,14 +96,18 @@ export class CommandBudget {
   withinWork<Result>(workMax: number, run: () => Result): Result | undefined {
     const heldRows = Math.max(0, this.lookupsLeft - Math.floor(workMax / ROW_WORK_BYTES));
     const heldWork = Math.max(0, this.workLeft - workMax);
-    this.#grant(-heldRows, -heldWork);
+    const heldValues = Math.max(0, this.valuesLeft - workMax);
+    this.#grant(-heldRows, -heldWork, -heldValues);
     const result = run();
-    const isExceeded = this.lookupsLeft < 0 || this.workLeft < 0;
-    this.#grant(heldRows, heldWork);
-    return isExceeded ? undefined : result;
+    const { isWithinLimits } = this;
+    // After `abortWith`, the budget must stay exhausted.
+    if (this.firstError === undefined) this.#grant(heldRows, heldWork, heldValues);
+    return isWithinLimits ? result : undefined;
   }
 
-  #grant(rows: number, work: number): void {
+  #grant(rows: number, work: number, values: number): void {
+    this.valuesLeft += values;
+    this.#rememberAllBelow += values;
     this.lookupsLeft += rows;
     this.#rowsGranted += rows;
     this.workLeft += work;

@@ -17,7 +17,8 @@ export interface WorkLimits {
    */
   chargeBuffered?(bytes: number): void;
   /**
-   * Runs a part of the command that may do at most `workMax` of the remaining work. Returns undefined if it needs more.
+   * Runs a part of the command that may do at most `workMax` of the remaining work, and load as many bytes of values.
+   * Returns undefined if it needs more.
    * Only the context of a whole command has this method, and not that of a transaction or script.
    */
   withinWork?<Result>(workMax: number, run: () => Result): Result | undefined;
