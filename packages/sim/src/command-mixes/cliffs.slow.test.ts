@@ -9,7 +9,6 @@ import { beforeAll, expect, test } from "vitest";
 import { ZONE_TIMING } from "../testing/zone-scenario.ts";
 import { CASES, type Case } from "./testing/cases.ts";
 import { type Exemption, NEED_NO_CASE, SLOW, SLOW_DIRECTLY } from "./testing/exemptions.ts";
-import { NOT_YET_FAST } from "./testing/not-yet-fast.ts";
 import { SharedConnections } from "./testing/shared-connection.ts";
 
 const SLOWDOWN_MAX = 2;
@@ -76,7 +75,6 @@ test.each(CASES.map((mixed) => [mixed.text, mixed] as const))("%s", (_, mixed) =
     const text = `${waits.toFixed(0)} waits instead of ${plainWaits[at]!.toFixed(0)} ${route}, with ${shards} shards`;
     return waits > SLOWDOWN_MAX * plainWaits[at]! ? [text] : [];
   });
-  if (NOT_YET_FAST.has(mixed.text)) return console.log(`${mixed.text}: ${slow.join("; ") || "fast"}`);
   if (mixed.text in SLOW_DIRECTLY) return expect(slow).toEqual(Array(2).fill(expect.stringContaining("directly")));
   const exemption = SLOW.find((one) => specsOf(mixed).some((spec) => covers(one, spec)));
   if (exemption === undefined) expect(slow).toEqual([]);

@@ -54,6 +54,10 @@ export const SLOW: readonly Exemption[] = [
     reason: "It describes how one replica holds a key, so it cannot run in the log.",
     of: ({ describesReplica }) => describesReplica === true,
   },
+  {
+    reason: "It exports a filter, and a transaction is admitted as if each call read a whole chunk.",
+    of: "bf.scandump",
+  },
   { reason: "It aborts a transaction, which a client that sends whole transactions never does.", of: "discard" },
   { reason: "Its purpose is to wait for the connection's earlier writes.", of: "wait waitaof" },
   { reason: "Any caller's EXEC would end it, so it needs a connection of its own, as in Redis.", of: "watch" },
