@@ -5,6 +5,7 @@ import {
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
+  isLoggedRead,
   needsCoordinator,
   Overlay,
   type RowEdit,
@@ -44,7 +45,7 @@ export function observeCommands(commandOf: CommandOf, watcher: NodeWatcher, comp
     if (spec?.run === undefined || !spec.flags.includes("write")) return spec;
     let shown = observed.get(opcode);
     if (shown === undefined) {
-      shown = { ...spec, run: observeRun(spec.name, spec.run, watcher, componentsOf) };
+      shown = { ...spec, run: observeRun(spec, spec.run, watcher, componentsOf) };
       observed.set(opcode, shown);
     }
     return shown;
@@ -68,6 +69,10 @@ const isRefused = ({ hasCacheMiss }: CommandContext & AbortCause): boolean => ha
 const isEscalatedBy = (context: CommandContext & AbortCause): boolean =>
   context.isWithinLimits === false && context.abortError !== undefined && needsCoordinator(context.abortError());
 
+/** A shard escalates such a read after its handler has returned. */
+const exceedsLimitsOfLog = (spec: CommandSpec, { isWithinLimits }: CommandContext & AbortCause): boolean =>
+  isLoggedRead(spec) && isWithinLimits === false;
+
 /** The recorded effects of a command on its rows. */
 interface Watched {
   readonly context: CommandContext;
@@ -81,7 +86,7 @@ function watched(context: CommandContext): Watched {
   return { context: watchContext(context, rows, changes), rows, changes };
 }
 
-function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: ComponentsOf): Run {
+function observeRun(spec: CommandSpec, run: Run, watcher: NodeWatcher, componentsOf: ComponentsOf): Run {
   /** The recordings of transactions and commands that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
@@ -100,11 +105,11 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
     }
     const { rows, changes } = seen;
     if (reply !== ABORTED || isRefused(context)) {
-      const isEscalated = reply === ABORTED && isEscalatedBy(context);
+      const isEscalated = (reply === ABORTED && isEscalatedBy(context)) || exceedsLimitsOfLog(spec, context);
       const effect = isEscalated ? ESCALATED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const { group, stateMachine } = replicaOf(context, componentsOf);
       const lsn = context.level === LEVEL_1 ? lsnAt(context.version, 0) : nextLsnOf(stateMachine.applied);
-      watcher.onEffect(lsn, context.level, group, name, effect, changes);
+      watcher.onEffect(lsn, context.level, group, spec.name, effect, changes);
     }
     return reply === ABORTED ? abortCommand() : reply;
   };
