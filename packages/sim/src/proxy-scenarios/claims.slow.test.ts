@@ -240,3 +240,17 @@ test("a script in doubt still holds up the keys that have since moved out of its
   site.onWrite = undefined;
   expect([other.take(1), other.ask("GET a")]).toEqual([["OK"], ["new"]]);
 });
+
+test("a script whose client times out during the handshake does not overwrite a later write", () => {
+  const { run, site, other } = start();
+  slowDown(site, "", 260);
+  const client = run.connect();
+  client.send(setUndeclared("k", "old", "{k}tag"));
+  run.runFor(2);
+  site.onWrite = undefined;
+  run.runFor(238);
+  client.events!.onEnd();
+  other.ask("SET k new");
+  run.runFor(1_000);
+  expect([client.replies, other.ask("GET k")]).toEqual([["OK"], ["new"]]);
+});

@@ -64,6 +64,8 @@ export class Client implements ProxyClient, Caller {
   #isIdle = false;
   /** For how long the current job has waited, counted from its first tick. */
   #waitedMs: number | undefined;
+  /** When input has last arrived or a job has ended. Unlike the ticks, this shows a stall of the proxy itself. */
+  #progressMs = 0;
   /** The client has left after a long wait for the current job, or during a pop. */
   #hasTimedOut = false;
   #isAbandoned = false;
@@ -158,6 +160,7 @@ export class Client implements ProxyClient, Caller {
     }
     this.mustFinish = false;
     this.#waitedMs = undefined;
+    this.#progressMs = this.shared.env.monotonicMs();
     this.#readsAfterEnd = this.ending === "ended";
     const { hasTakenAllKeys } = this.input;
     this.input.forgetTaken();
@@ -244,8 +247,9 @@ export class Client implements ProxyClient, Caller {
     const waitedMs = Math.round(this.waitedMs);
     const isTimeout = waitedMs >= TIMEOUT_MS_MIN;
     this.#hasTimedOut = isTimeout || this.input.taken[0]?.kind === "blocking";
-    if (isTimeout) this.writes.claimAsInDoubt();
-    else this.halfClosedMs = env.monotonicMs();
+    const isLate = this.#isWaiting && env.monotonicMs() - this.#progressMs >= TIMEOUT_MS_MIN;
+    if (isTimeout || isLate) this.writes.claimAsInDoubt();
+    if (!isTimeout) this.halfClosedMs = env.monotonicMs();
     // Its handshake or search would only delay those of the clients that are still there, until they time out too.
     const delaysOthers = this.upstream.state === undefined || this.input.taken.some(isSearch);
     this.#isAbandoned = isTimeout && delaysOthers && this.input.footprint() === undefined;
@@ -302,6 +306,7 @@ export class Client implements ProxyClient, Caller {
   onData(chunk: Uint8Array): void {
     if (this.#isDone || this.#isClosing || this.ending !== undefined) return;
     this.input.push(chunk);
+    this.#progressMs = this.shared.env.monotonicMs();
     this.writes.onInput(this.#isOverdue);
     if (this.upstream.isInFlight || this.lanes.isInFlight) this.flush();
     else this.resume();

@@ -130,16 +130,22 @@ export class Input {
 
   /** Returns the keys of the writes that have arrived and not completed, or undefined if there are none. */
   footprint(): Footprint | undefined {
+    const commands = this.unfinished();
+    if (this.#beforeLogin === undefined && !this.parser.unauthenticated) this.#added = [];
+    return footprintOf(commands);
+  }
+
+  /** Returns the commands that have arrived and not completed, as far as they can be parsed ahead. */
+  unfinished(): Command[] {
     if (this.#beforeLogin !== undefined) {
       const copy = new Input();
       copy.setAuthenticated(true);
       copy.push(concatBytes(this.#beforeLogin.chunks));
-      return copy.footprint();
+      return copy.unfinished();
     }
-    if (this.parser.unauthenticated) return undefined;
+    if (this.parser.unauthenticated) return [];
     this.#parseAhead();
-    this.#added = [];
-    return footprintOf([...this.taken, ...this.#parsed.slice(this.#firstParsed)]);
+    return [...this.taken, ...this.#parsed.slice(this.#firstParsed)];
   }
 
   /** Like `footprint`, but it may leave out what either method has returned before. */

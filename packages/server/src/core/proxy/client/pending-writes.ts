@@ -146,7 +146,10 @@ export class PendingWrites {
 
   /** The client has timed out. The writes of its job are in doubt from now on, and not only once they are dropped. */
   claimAsInDoubt(): void {
-    this.#setJobClaim(this.#shared.order.claimInDoubt(this, this.#inputStamp, this.#input.taken));
+    const input = this.#input;
+    // During the handshake, the first job has not taken its commands yet.
+    const commands = input.taken.length > 0 ? input.taken : input.unfinished();
+    this.#setJobClaim(this.#shared.order.claimInDoubt(this, this.#inputStamp, commands));
   }
 
   release(): void {
