@@ -146,10 +146,10 @@ export class GeneralRun {
   }
 
   /** Eviction would remove their keys. */
-  #impatientClients({ workloads }: RunOptions): Workload | undefined {
+  #impatientClients(options: RunOptions): Workload | undefined {
     const { eviction } = this.#stage.profile;
-    if (eviction || workloads?.includes("impatient-clients") === false) return undefined;
-    return this.#proxies?.impatientClients();
+    if (eviction || options.workloads?.includes("impatient-clients") === false) return undefined;
+    return this.#proxies?.impatientClients(options);
   }
 
   /** Throws a `Violation` if an invariant is broken. */

@@ -46,6 +46,8 @@ export class ProxyFaults {
   readonly #random: Random;
   readonly #everyMs: readonly [number, number];
   readonly #kinds: readonly (readonly [string, (target: Target) => void])[];
+  /** Maps a text to the time until which the requests that contain it are delayed. */
+  readonly #delayed: Map<string, number> = new Map();
   #dueMs: number;
   #awaitsNumbered = false;
   #nextHangMs = 0;
@@ -135,9 +137,29 @@ export class ProxyFaults {
     this.#world.after(forMs, () => this.#network.unblock(from, to));
   }
 
+  /** Holds back what all nodes send to the proxy, so that a hedge does not help. */
+  holdReplies(proxy: SimProxy, forMs: number): void {
+    for (const { info } of this.#hosts) this.#block(info.id, proxy.id, forMs);
+  }
+
+  /** Until `forMs` from now, no request that contains the text arrives, on whichever connection it is sent. */
+  delayRequestsWith(text: string, forMs: number): void {
+    this.#delayed.set(text, this.#world.nowMs + forMs);
+  }
+
+  #placeOf(proxy: SimProxy, connection: SimConnection): Place {
+    const { name } = this.#hosts.find(({ info }) => info.id === connection.link.to) as SimHost;
+    return { host: proxy.name, to: name };
+  }
+
   onWrite(proxy: SimProxy, connection: Connection, bytes: Uint8Array): void {
     const [world, random] = [this.#world, this.#random];
-    if (world.nowMs < this.#dueMs || !(connection instanceof SimConnection)) return;
+    if (!(connection instanceof SimConnection)) return;
+    for (const [text, untilMs] of this.#delayed)
+      if (untilMs <= world.nowMs) this.#delayed.delete(text);
+      else if (latin1(bytes).includes(text))
+        this.#delay({ proxy, connection, place: this.#placeOf(proxy, connection), forMs: untilMs - world.nowMs });
+    if (world.nowMs < this.#dueMs) return;
     if (this.#awaitsNumbered && !latin1(bytes).includes("SHERD.ONCE")) return;
     this.#dueMs = world.nowMs + random.between(...this.#everyMs);
     this.#awaitsNumbered = random.chance(0.7);
@@ -146,8 +168,7 @@ export class ProxyFaults {
     const forMs = random.between(shortestMs, longestMs);
     world.trace.event(`fault of ${proxy.process.name} at ${connection.remote}: ${kind}, ${Math.round(forMs)} ms`);
     world.coverage.count(`proxy fault: ${kind}`);
-    const { name } = this.#hosts.find(({ info }) => info.id === connection.link.to) as SimHost;
-    inject({ proxy, connection, place: { host: proxy.name, to: name }, forMs });
+    inject({ proxy, connection, place: this.#placeOf(proxy, connection), forMs });
   }
 
   /** Starts no further fault. Those in progress end within seconds, but a dead connection stays dead. */

@@ -1,11 +1,14 @@
 import { nodeId } from "sherd/core/base";
 import type { ConnectionHandler, Network } from "sherd/core/env";
 import { networkSource } from "../evidence/index.ts";
+import { namedSituation } from "../harness.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
+import type { RunOptions } from "../run-options.ts";
 import type { Stage, Workload } from "../stage.ts";
 import { Requester } from "../workload/index.ts";
 import { Violation } from "../world/index.ts";
 import { ProxyFaults } from "./faults.ts";
+import { IMPATIENT_SITUATIONS } from "./impatient/situations.ts";
 import { ImpatientWorkload } from "./impatient/workload.ts";
 import { LostWatches } from "./lost-watches.ts";
 import { RespNetwork } from "./resp-network.ts";
@@ -53,8 +56,9 @@ export class Proxies {
       if (at < ids.length || random.chance(share)) host.proxy = this.#proxies[at % ids.length];
   }
 
-  impatientClients(): Workload {
-    return new ImpatientWorkload(this.#stage, this.#proxies);
+  impatientClients(options: RunOptions): Workload {
+    const situation = namedSituation(options, IMPATIENT_SITUATIONS, ({ what }) => what);
+    return new ImpatientWorkload(this.#stage, this.#proxies, this.#faults, situation);
   }
 
   start(): void {

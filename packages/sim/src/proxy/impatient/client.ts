@@ -17,6 +17,7 @@ const TIMEOUTS_MS = [
 const NO_WAIT_PROBABILITY = 0.1;
 const NO_TIMEOUT_PROBABILITY = 0.15;
 export const CLOSE_DELAY_MS_MAX = 200;
+const SECOND_JOB_MS = 10;
 const CLOSE_DELAYS_MS = [0, 0, 0.1, 5, CLOSE_DELAY_MS_MAX] as const;
 /** These errors only follow another one, or say that the keys are in several shards. */
 const RESULTS = /^(CROSSSLOT|EXECABORT) /;
@@ -60,9 +61,25 @@ export class ImpatientClient {
   /** The client must be idle. */
   send(requests: readonly Request[], resends: number): void {
     const random = this.#random;
+    const connection = this.#transmit(requests);
+    if (random.chance(NO_WAIT_PROBABILITY)) return this.#abandon(connection, resends);
+    if (random.chance(NO_TIMEOUT_PROBABILITY)) return;
+    const [shortestMs, longestMs] = random.pick(TIMEOUTS_MS);
+    this.#onTimeout(random.between(shortestMs, longestMs), () => this.#abandon(connection, resends));
+  }
+
+  /** Like `send`, but with a given timeout and delay of the close, and without resends. */
+  sendAndClose(requests: readonly Request[], timeoutMs: number, closeDelayMs: number): void {
+    const connection = this.#transmit(requests.slice(0, 1));
+    // The others arrive when the first is in flight, so they cannot join its job.
+    if (requests.length > 1) this.#ifWaitingAfter(SECOND_JOB_MS, () => this.#transmit(requests.slice(1)));
+    this.#onTimeout(timeoutMs, () => this.#abandon(connection, 0, closeDelayMs));
+  }
+
+  #transmit(requests: readonly Request[]): LocalConnection {
     const connection = this.#connection ?? this.#connect();
-    const open: Sent[] = [];
-    this.#open = open;
+    if (this.isIdle) this.#open = [];
+    const open = this.#open;
     const chunks = requests.flatMap((request) => {
       const write = this.#peers.record(request);
       const commands = request.commands(write.name);
@@ -71,14 +88,21 @@ export class ImpatientClient {
       return commands.map(encode);
     });
     // With separate chunks, the first command is in flight while the others wait in the proxy.
-    for (const chunk of random.chance(0.5) ? chunks : [concatBytes(chunks)]) connection.send(chunk);
-    if (random.chance(NO_WAIT_PROBABILITY)) return this.#abandon(connection, resends);
-    if (random.chance(NO_TIMEOUT_PROBABILITY)) return;
-    const [shortestMs, longestMs] = random.pick(TIMEOUTS_MS);
-    this.#world.after(random.between(shortestMs, longestMs), () => {
-      if (this.#open !== open || this.isIdle) return;
+    for (const chunk of this.#random.chance(0.5) ? chunks : [concatBytes(chunks)]) connection.send(chunk);
+    return connection;
+  }
+
+  #onTimeout(timeoutMs: number, giveUp: () => void): void {
+    this.#ifWaitingAfter(timeoutMs, () => {
       this.#world.coverage.count("impatient client: timeout");
-      this.#abandon(connection, resends);
+      giveUp();
+    });
+  }
+
+  #ifWaitingAfter(ms: number, act: () => void): void {
+    const open = this.#open;
+    this.#world.after(ms, () => {
+      if (this.#open === open && !this.isIdle) act();
     });
   }
 
@@ -95,8 +119,8 @@ export class ImpatientClient {
     return connection;
   }
 
-  #abandon(connection: LocalConnection, resends: number): void {
-    const [delayMs, isReset] = [this.#random.pick(CLOSE_DELAYS_MS), this.#random.chance(0.3)];
+  #abandon(connection: LocalConnection, resends: number, delayMs: number = this.#random.pick(CLOSE_DELAYS_MS)): void {
+    const isReset = this.#random.chance(0.3);
     const names = this.#open.map(({ write }) => write.name).join();
     this.#trace(`abandons ${names}, and its ${isReset ? "reset" : "end"} takes up to ${delayMs} ms`);
     const [first] = this.#open;

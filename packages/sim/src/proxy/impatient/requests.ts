@@ -47,17 +47,19 @@ export const addUndeclared = (key: string): Request => ({
       .map((write) => ["eval", UNDECLARED_SCRIPT, "1", `${key}:${name}`, ...write]),
 });
 
+export const addInTransaction = (keys: readonly string[]): Request => ({
+  kind: "transaction",
+  keys,
+  commands: (name) => [["multi"], ...keys.flatMap((key) => addTo(key).commands(name)), ["exec"]],
+});
+
 function drawRequest(random: Random, { logs, stack }: Keys): Request {
   const [first, second, far] = logs;
   const keys = random.pick([[first], [first, second], [second, first], [far, first]]);
   return random.pick<Request>([
     ...[...logs, stack].map(addTo),
     { kind: "pop", keys: [stack], isPop: true, commands: () => [["rpop", stack]] },
-    {
-      kind: "transaction",
-      keys,
-      commands: (name) => [["multi"], ...keys.flatMap((key) => addTo(key).commands(name)), ["exec"]],
-    },
+    addInTransaction(keys),
     { kind: "script", keys, commands: (name) => [["eval", SCRIPT, `${keys.length}`, ...keys, name + SEPARATOR]] },
     addUndeclared(first),
   ]);

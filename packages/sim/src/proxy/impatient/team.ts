@@ -1,13 +1,16 @@
 import type { KeyWrite } from "../../checkers/index.ts";
 import type { Random } from "../../world/index.ts";
+import type { ProxyFaults } from "../faults.ts";
 import type { SimProxy } from "../sim-proxy.ts";
 import { ImpatientClient, type Peers } from "./client.ts";
-import { addTo, addUndeclared, drawPipeline, keysOf, type Request } from "./requests.ts";
+import { addTo, addUndeclared, drawPipeline, type Keys, keysOf, type Request } from "./requests.ts";
+import type { Situation } from "./situations.ts";
 
 const CLIENTS = 3;
 const RESENDS_MAX = 2;
 /** The keys change after this many writes. In a long history, some abandoned pop would explain any lost element. */
 const WRITES_PER_KEYS = 20;
+const SITUATION_EVERY_MS = 1_000;
 
 /** A few clients of one proxy that write to the same keys. */
 export class Team implements Peers {
@@ -32,14 +35,25 @@ export class Team implements Peers {
     return this.#clients.every(({ isIdle }) => isIdle);
   }
 
+  get #keys(): Keys {
+    return keysOf(`${this.#name}:${Math.floor(this.#writes / WRITES_PER_KEYS)}`);
+  }
+
   start(thinkMsMax: number): void {
     const random = this.#random;
     const next = (): void => {
-      const keys = keysOf(`${this.#name}:${Math.floor(this.#writes / WRITES_PER_KEYS)}`);
-      this.#send(drawPipeline(random, keys), random.below(RESENDS_MAX + 1));
+      this.#send(drawPipeline(random, this.#keys), random.below(RESENDS_MAX + 1));
       if (!this.#isStopped) this.proxy.world.after(random.between(0, thinkMsMax), next);
     };
     next();
+  }
+
+  repeat(situation: Situation, faults: ProxyFaults): void {
+    if (this.#isStopped) return;
+    const { proxy } = this;
+    const client = this.#clients.find(({ isIdle }) => isIdle);
+    if (client !== undefined) situation.play({ client, key: this.#keys.logs[0], proxy, faults });
+    proxy.world.after(SITUATION_EVERY_MS, () => this.repeat(situation, faults));
   }
 
   stop(): void {

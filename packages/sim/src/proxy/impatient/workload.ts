@@ -3,9 +3,11 @@ import type { Seen } from "../../checkers/model/index.ts";
 import type { Stage, Workload } from "../../stage.ts";
 import { type Outcome, Requester } from "../../workload/index.ts";
 import { Violation } from "../../world/index.ts";
+import type { ProxyFaults } from "../faults.ts";
 import type { SimProxy } from "../sim-proxy.ts";
 import { CLOSE_DELAY_MS_MAX } from "./client.ts";
 import { isStack, SEPARATOR } from "./requests.ts";
+import type { Situation } from "./situations.ts";
 import { Team } from "./team.ts";
 
 /** The load as the only workload, and beside others, which neither list nor swap database 6. */
@@ -28,8 +30,12 @@ export class ImpatientWorkload implements Workload {
   readonly #stage: Stage;
   readonly #load: typeof ALONE | typeof BESIDE;
   readonly #teams: readonly Team[];
+  readonly #faults: ProxyFaults;
+  readonly #situation: Situation | undefined;
 
-  constructor(stage: Stage, proxies: readonly SimProxy[]) {
+  constructor(stage: Stage, proxies: readonly SimProxy[], faults: ProxyFaults, situation: Situation | undefined) {
+    this.#faults = faults;
+    this.#situation = situation;
     this.#stage = stage;
     this.#load = stage.profile.commands || stage.profile.search !== undefined ? BESIDE : ALONE;
     const { teams, database } = this.#load;
@@ -44,7 +50,9 @@ export class ImpatientWorkload implements Workload {
   }
 
   start(): void {
-    for (const team of this.#teams) team.start(this.#load.thinkMsMax);
+    for (const team of this.#teams)
+      if (this.#situation === undefined) team.start(this.#load.thinkMsMax);
+      else team.repeat(this.#situation, this.#faults);
   }
 
   stop(): void {
