@@ -109,7 +109,7 @@ export class Publisher {
       this.#sequence += 1;
       return this.#attempt(this.#onShards(["sherd.once", this.#session, `${this.#sequence}`, `${this.#sequence}`]), 1);
     }
-    if (!this.#usesProxy && this.#random.chance(0.25)) return this.#sendAmongWrites();
+    if (this.#random.chance(0.25)) return this.#sendAmongWrites();
     const publication = this.#random.chance(0.4) ? this.#withoutKeys() : this.#onShards([]);
     if (this.#usesProxy) for (const message of publication.repeated) message.copiesMax = Number.POSITIVE_INFINITY;
     this.#send(publication.commands, (reply) => {
@@ -121,7 +121,14 @@ export class Publisher {
   /** Sends a pipeline of a write, a PUBLISH, and a script whose message must not overtake that one. */
   #sendAmongWrites(): void {
     const first = this.#message(true);
-    const second = { ...this.#message(false), after: first };
+    const previous = this.#lastPublished;
+    const second = {
+      ...this.#message(false),
+      get after() {
+        return previous?.();
+      },
+    };
+    if (this.#usesProxy) first.copiesMax = Number.POSITIVE_INFINITY;
     this.#ledger.messages.set(second.text, second);
     const key = this.#random.pick(KEYS);
     const commands: Command[] = [

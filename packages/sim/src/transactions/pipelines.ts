@@ -1,7 +1,7 @@
 import { checkSerializable, type ListStep, type ListTransaction } from "../checkers/index.ts";
 import type { Argv } from "../checkers/model/index.ts";
 import type { Random } from "../world/index.ts";
-import { type Program, type Result, send, type WorkloadOptions } from "./exchange.ts";
+import { type Program, type Request, type Result, send, type WorkloadOptions } from "./exchange.ts";
 import { end } from "./list-append.ts";
 import { asTransaction, commandOf, drawRequest, type ListRequest } from "./list-requests.ts";
 
@@ -38,11 +38,16 @@ const READS: readonly ((key: string) => Argv)[] = [
   (key) => ["eval_ro", "return redis.call('lcs', KEYS[1], KEYS[1])", "1", key],
 ];
 
+/** Commands that use no keys, and so must not disturb the requests around them. Nobody subscribes to the channel. */
+const KEYLESS: readonly Argv[] = [["ping"], ["publish", "pipelines", "message"], ["time"]];
+const KEYLESS_EVERY = 5;
+
 const tagOf = ({ key }: ListStep): string => key.slice(0, key.indexOf("}"));
 
 /**
- * Deep pipelines that mix reads, writes, MGETs and cross-shard requests, as those of a connection that a whole program
- * shares. The history must be strictly serializable, in an order that agrees with each pipeline's.
+ * Deep pipelines that mix reads, writes, MGETs, cross-shard requests and commands without keys, as those of a connection
+ * that a whole program shares. The history must be strictly serializable, in an order that agrees with each
+ * pipeline's.
  */
 export class Pipelines {
   readonly #options: WorkloadOptions;
@@ -50,6 +55,7 @@ export class Pipelines {
   readonly #active: { key: string; appends: number }[] = [];
   #lists = 0;
   #elements = 0;
+  #requests = 0;
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
@@ -72,17 +78,22 @@ export class Pipelines {
     this.#history.push(...transactions);
     // With gaps, commands arrive when some of the earlier ones have completed and others have not.
     const how = random.chance(0.5) ? { gapMs: 2 ** random.between(-2, 3) } : {};
-    const results = yield* send(
-      this.#options,
-      requests.map(({ request }) => request),
-      how,
-    );
-    for (const [at, transaction] of transactions.entries())
-      end(transaction, transaction.steps, requests[at] as ListRequest, results[at] as Result);
+    const sent = requests.flatMap(({ request }) => [request, ...this.#keylessRequests()]);
+    const results = yield* send(this.#options, sent, how);
+    for (const [at, transaction] of transactions.entries()) {
+      const request = requests[at] as ListRequest;
+      end(transaction, transaction.steps, request, results[sent.indexOf(request.request)] as Result);
+    }
   }
 
   check(): void {
     checkSerializable(this.#history);
+  }
+
+  #keylessRequests(): Request[] {
+    this.#requests += 1;
+    if (this.#requests % KEYLESS_EVERY !== 0) return [];
+    return [[KEYLESS[(this.#requests / KEYLESS_EVERY) % KEYLESS.length] as Argv]];
   }
 
   #draw(kind: Kind, random: Random): [ListStep[], ListRequest] {

@@ -22,6 +22,10 @@ export const SEPARATOR = ",";
 const PIPELINE_MAX = 4;
 const SCRIPT = "for _, key in ipairs(KEYS) do redis.call('append', key, ARGV[1]) end return 1";
 const UNDECLARED_SCRIPT = "return redis.call(unpack(ARGV))";
+/** It needs more lookups than a bounded command has, so the round that it has joined is refused. */
+const COSTLY_READ = "for at = 1, 600 do redis.call('exists', KEYS[1]) end return 1";
+/** Nobody subscribes to this channel. */
+const PUBLISH: Argv = ["publish", "impatient", "message"];
 
 export const keysOf = (name: string): Keys => ({
   logs: [`{left:${name}}a`, `{left:${name}}b`, `{far:${name}}c`],
@@ -65,12 +69,25 @@ function drawRequest(random: Random, { logs, stack }: Keys): Request {
   ]);
 }
 
+/** Precedes the request with commands that share its round, and write nothing. */
+function withOtherCommands(random: Random, request: Request, { logs, stack }: Keys): Request {
+  const others = random.pick<readonly Argv[]>([
+    [["lrange", stack, "0", "-1"]],
+    [["eval_ro", COSTLY_READ, "1", random.pick(logs)]],
+    [["ping"]],
+    [PUBLISH],
+    [["multi"], ["lrange", stack, "0", "-1"], PUBLISH, ["exec"]],
+  ]);
+  return { ...request, commands: (name) => [...others, ...request.commands(name)] };
+}
+
 export function drawPipeline(random: Random, keys: Keys): readonly Request[] {
   if (random.chance(0.1)) {
     const command = ["brpop", keys.stack, random.pick(["0.1", "1"])];
     return [{ kind: "blocking pop", keys: [keys.stack], isPop: true, needsNotice: true, commands: () => [command] }];
   }
-  return Array.from({ length: random.chance(0.5) ? 1 : 1 + random.below(PIPELINE_MAX) }, () =>
-    drawRequest(random, keys),
-  );
+  return Array.from({ length: random.chance(0.5) ? 1 : 1 + random.below(PIPELINE_MAX) }, (_, at) => {
+    const request = drawRequest(random, keys);
+    return at > 0 && random.chance(0.4) ? withOtherCommands(random, request, keys) : request;
+  });
 }
