@@ -141,11 +141,14 @@ test.each<[string, Line, Line]>([
   expect(other.ask("INCR job")).toEqual(["2001"]);
 });
 
-test.each(["SET k old", "FLUSHDB"])("a departed client's claim for %s ends before the rest of its pipeline", (line) => {
+test.each([
+  ["SET k old", 4_000],
+  ["FLUSHDB", 1_000],
+])("a departed client's claim for %s ends before %d more of its commands have run", (line, commandsMax) => {
   const { client, other } = start();
   client.send(line, ...many(5_000, "APPEND n x"));
   client.events!.onClose();
-  expect(Number(other.ask("SET k new", "STRLEN n")[1])).toBeLessThan(4_000);
+  expect(Number(other.ask("SET k new", "STRLEN n")[1])).toBeLessThan(commandsMax);
   expect(other.ask("APPEND n x", "GET k")).toEqual(["5001", "new"]);
 });
 

@@ -210,6 +210,41 @@ test("a message follows the writes before it, and costs them neither their lane 
   expect(direct.ask("GET n")).toEqual(["4"]);
 });
 
+test("a subscriber gets its own messages after the replies to its earlier commands", () => {
+  const { run } = start();
+  const client = run.connect();
+  client.ask("HELLO 3", "SUBSCRIBE c");
+  client.send("INCR n", "PUBLISH c 1", "PUBLISH c 2", "PING");
+  run.runFor(100);
+  client.events?.onClose();
+  run.runFor(50);
+  expect([client.replies[0], client.replies.length]).toEqual(["1", 6]);
+});
+
+test.each(["GET k", "HGETALL h"])("%s of a client that caches joins no round", (read) => {
+  const { client, measure } = start();
+  const lines = ["INCR n", read, "INCR n"];
+  expect(measure(...lines).rounds).toBe(1);
+  client.ask("HELLO 3", "CLIENT TRACKING ON");
+  expect(measure(...lines).rounds).toBe(2);
+});
+
+test("a refused round sends no message of its scripts, so the repetition sends the only one", () => {
+  const { measure, subscribe, fill } = start();
+  fill("l", 100, 1_000);
+  const messages = subscribe();
+  const script = ["EVAL", "redis.call('publish', 'c', 'm')", "1", "k"];
+  expect([measure(script, "LRANGE l 0 -1").refusals, messages()]).toEqual([1, ["m"]]);
+});
+
+test("a transaction publishes although its client has left right behind it", () => {
+  const { client, direct, subscribe } = start();
+  const messages = subscribe();
+  client.send("MULTI", "INCR n", "PUBLISH c m", "EXEC");
+  client.events?.onClose();
+  expect([messages(), direct.ask("GET n")]).toEqual([["m"], ["1"]]);
+});
+
 test("a transaction whose reply is lost publishes once", () => {
   const { site, client, subscribe } = start();
   const messages = subscribe();

@@ -151,6 +151,14 @@ test.each([
   expect(shard.log(`logged eval_ro ${script} 0`)).toBe(OVER);
 });
 
+test("a limit that a script reaches only by guessing a row that is not in memory does not count", () => {
+  const shard = new Shard();
+  shard.log(`set ${TAG} v`);
+  const script = `return(redis.call('get','${TAG}')=='v'and(1)or(redis.call('keys','*')))`;
+  const { reply, rows } = shard.readCold(`eval_ro ${script} 0`);
+  expect([reply, rows > 0]).toEqual(["1", true]);
+});
+
 test("a logged script caches its text, and does not depend on the texts that only one replica has", () => {
   const shard = new Shard();
   const sha = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
