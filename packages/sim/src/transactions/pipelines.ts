@@ -9,6 +9,7 @@ import { asTransaction, commandOf, drawRequest, type ListRequest } from "./list-
 const TAGS = 4;
 const APPENDS_MAX = 48;
 const PIPELINE_MAX = 24;
+const READ_TRANSACTION_PROBABILITY = 0.25;
 
 type Kind = "get" | "read" | "append" | "longAppend" | "mget" | "any";
 
@@ -113,6 +114,11 @@ export class Pipelines {
       return [steps, { ...asTransaction(steps), request }];
     }
     const step = this.#drawStep(kind === "append", random);
+    if (kind === "read" && random.chance(READ_TRANSACTION_PROBABILITY)) {
+      const steps = [step, { key: step.key, read: undefined }];
+      const request = [["multi"], commandOf(step), ["lcs", step.key, step.key], ["exec"]];
+      return [steps, { ...asTransaction(steps), request }];
+    }
     const command = kind === "read" ? random.pick(READS)(step.key) : commandOf(step);
     return [[step], { how: "command", request: [command], repliesOf: (reply) => [reply] }];
   }

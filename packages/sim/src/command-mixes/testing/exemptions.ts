@@ -66,9 +66,3 @@ export const SLOW: readonly Exemption[] = [
     of: ({ blocks, keysAfterKeyword }) => blocks !== undefined && keysAfterKeyword === undefined,
   },
 ];
-
-/** These cases must be slow on a direct connection, and fast through the proxy. */
-export const SLOW_DIRECTLY: Readonly<Record<string, string>> = {
-  "MULTI | GET string:# | TTL string:# | EXEC":
-    "A read-only transaction has no logged form, so it waits for the writes.",
-};

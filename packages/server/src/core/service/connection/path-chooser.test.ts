@@ -327,3 +327,28 @@ test("a read that the coordinator escalates fails if a later write has run, as a
   step(node);
   expect(client.take()).toEqual([1, expect.stringMatching(/^-TRYAGAIN/), "OK"]);
 });
+
+const READ_TRANSACTION = [["MULTI"], ["GET", "a"], ["TTL", "a"], ["EXEC"]];
+
+test("a logged transaction is a read to CLIENT PAUSE WRITE and in its errors", () => {
+  const { node, client, another } = cluster();
+  const admin = another();
+  client.send("SET", "a", "1");
+  admin.ask("CLIENT", "PAUSE", "1000", "WRITE");
+  client.pipeline(...READ_TRANSACTION);
+  expect(paths(node)).toEqual(["set", "logged exec"]);
+  for (const request of node.waiting.splice(0)) request.complete(INDETERMINATE);
+  node.iterate();
+  expect(client.take().at(-1)).toMatch(/^-CLUSTERDOWN/);
+});
+
+test("a read-only transaction is not logged among reads, or below level 9", () => {
+  const { node, client } = cluster();
+  client.pipeline(["GET", "a"], ...READ_TRANSACTION);
+  expect(paths(node)).toEqual(["get", "exec"]);
+  step(node);
+  const rules = node.rulesOf();
+  node.rulesOf = () => ({ ...rules, logsAnyRead: false });
+  client.pipeline(["SET", "a", "1"], ...READ_TRANSACTION);
+  expect(paths(node)).toEqual(["set"]);
+});

@@ -201,7 +201,7 @@ export class PathChooser {
   /** A read after READONLY is meant for the local replica. */
   #isCheapRead(request: InFlightRequest, rules: Rules): boolean {
     const { spec, args, allowStale } = request;
-    if (allowStale || !rules.logsReads || !this.#order.expectsCheapRead(request)) return false;
+    if (allowStale || request.isProxyRound || !rules.logsReads || !this.#order.expectsCheapRead(request)) return false;
     return spec.duration === "lookup" || (rules.logsAnyRead && mayBeLogged(spec, args));
   }
 }

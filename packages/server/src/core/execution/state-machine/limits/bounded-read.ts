@@ -9,6 +9,7 @@ import {
   ABORTED,
   type CommandContext,
   type CommandSpec,
+  isExec,
   LOGGED_READ_REPLY_BYTES_MAX,
   LOGGED_READ_WORK_BYTES_MAX,
   NEEDS_COORDINATOR,
@@ -36,6 +37,12 @@ export const boundedReadLimitsOf = ({ rowsMax, valuesBytesMax, workBytesMax }: C
 const mayBeCausedByPath = (reply: Reply, isScript: boolean): boolean =>
   reply.type === "error" && reply.kind === (isScript ? "NOSCRIPT" : "ERR");
 
+/** A transaction's reply has the errors of its commands as elements. */
+const hasErrorOfPath = (spec: CommandSpec, reply: Reply, isScript: boolean): boolean =>
+  isExec(spec) && reply.type === "array"
+    ? reply.items.some((item) => mayBeCausedByPath(item, false))
+    : mayBeCausedByPath(reply, isScript);
+
 /** The context must have begun with `boundedReadLimitsOf`. The result is ABORTED only after a cache miss. */
 export function runBoundedRead(
   context: CommandContext & CommandBudget & { readonly hasCacheMiss: boolean },
@@ -51,7 +58,7 @@ export function runBoundedRead(
   const { firstError, isWithinLimits } = context;
   if (firstError !== undefined && firstError !== READ_OVER_LIMITS && needsCoordinator(firstError))
     return NEEDS_COORDINATOR;
-  const isComplete = reply !== ABORTED && isWithinLimits && !mayBeCausedByPath(reply, isScript);
+  const isComplete = reply !== ABORTED && isWithinLimits && !hasErrorOfPath(spec, reply, isScript);
   if (isComplete && replyBytes(reply) <= LOGGED_READ_REPLY_BYTES_MAX) return reply;
   coverageProbe("pipeline: read exceeds the limits of the log");
   return READ_OVER_LIMITS;

@@ -203,6 +203,11 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     return false;
   }
 
+  /** Whether this is a proxy's round. The proxy decides whether its reads go into the log. */
+  get isProxyRound(): boolean {
+    return false;
+  }
+
   get state(): RequestState {
     return this.#state;
   }

@@ -81,6 +81,10 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     return this.combinesShards;
   }
 
+  override get isProxyRound(): boolean {
+    return this.isRound;
+  }
+
   get #onlyCommand(): QueuedCommand | undefined {
     if (!this.isRound || this.#queue.length > 1) return undefined;
     const [command] = this.spec.commandsIn?.(this.args) ?? [];
