@@ -81,6 +81,26 @@ const joinedWritesWithoutId: Sabotage = {
     }),
 };
 
+/**
+ * Every logged read that is no lookup exceeds its limits at the coordinator, as on a large value. Connections do not
+ * remember that, so their next read joins again.
+ */
+const costlyJoinedReads = (): Sabotage => ({
+  ...patched(ShardOrder, () => ({ onCostlyRead() {} })),
+  commands: (commandOf) => (opcode) => {
+    const spec = commandOf(opcode);
+    const run = spec?.run;
+    if (spec === undefined || run === undefined || !isLoggedRead(spec) || spec.duration === "lookup") return spec;
+    return {
+      ...spec,
+      run: (context, slot, args) =>
+        context.databases === undefined || context.charge(LOGGED_READ_WORK_BYTES_MAX + 1)
+          ? run(context, slot, args)
+          : NIL,
+    };
+  },
+});
+
 /** The reads of one shard are all delayed alike, as by a slow disk, so they stay in order among themselves. */
 const atomicReadDoesNotWait: Sabotage = {
   ...patched(ShardOrder, (original) => ({
@@ -161,6 +181,7 @@ export const pipelineBugs: readonly Bug[] = [
     name: "costly-read-overtaken-at-coordinator",
     what: "the writes behind a joined read have no pipeline id, so they run although that read has to be repeated",
     make: () => joinedWritesWithoutId,
+    timing: costlyJoinedReads,
     ...PIPELINES,
     breaks: "strict serializability",
   },
