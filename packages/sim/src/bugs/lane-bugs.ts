@@ -1,4 +1,3 @@
-import { encodeCommand } from "@sherd/client/protocol";
 import { latin1 } from "sherd/core/base";
 import { ROUND_LIMIT } from "sherd/core/execution/commands";
 import { SessionFeature } from "sherd/core/execution/state-machine";
@@ -7,13 +6,11 @@ import { LaneAccess, Upstream } from "sherd/core/proxy/client";
 import { Attempts, type Caller, RoundPlan } from "sherd/core/proxy/jobs";
 import { Lane, type LaneIdentity, Lanes } from "sherd/core/proxy/lanes";
 import { Site } from "sherd/core/proxy/sites";
-import { Link } from "sherd/core/proxy/wire";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { LANES } from "../proxy/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
-const GUARD = encodeCommand(["SHERD.ROUND", "GUARD"]);
 const ONLY_GETS = /^(\*2\r\n\$3\r\nget\r\n.*\r\n.*\r\n)+$/;
 
 const sharedBy = (keyOf: (identity: LaneIdentity) => string): Sabotage =>
@@ -166,14 +163,9 @@ const staged = withProfile(LANES, [
     breaks: "a round publishes what its client would, in order",
   },
   {
-    name: "round-publishes-twice",
-    what: "the node publishes the messages of a round's transaction, although the proxy does so after the round",
-    make: () =>
-      patched(Link, ({ add }) => ({
-        add(bytes) {
-          add.call(this, latin1(bytes).endsWith("\r\nDEFERRED\r\n") ? GUARD : bytes);
-        },
-      })),
+    name: "round-transaction-overtakes-message",
+    what: "a transaction that publishes joins a round whose PUBLISH is sent after it",
+    make: () => patched(RoundPlan, () => ({ mayAddPublishingTransaction: () => true })),
     breaks: "a round publishes what its client would, in order",
   },
 ]);

@@ -50,7 +50,7 @@ describe.each([
     ["LRANGE {a}l 0 -1"],
     ["XREAD COUNT 1 STREAMS {a}x 0"],
     ["MULTI", "LRANGE {a}l 0 -1", "EXPIRE {a}l 99", "EXEC"],
-    ["MULTI", "INCR {a}m", "PUBLISH c m", "PING", "EXEC"],
+    ["MULTI", "INCR {a}m", "PING", "EXEC"],
     ["LREM {a}l 1 a"],
     ["PUBLISH c m"],
     ["PING", "ECHO e"],
@@ -62,6 +62,15 @@ describe.each([
     const replies = direct.ask(...lines);
     reset();
     expect(measure(...lines)).toEqual({ replies, rounds: parts, refusals: 0 });
+  });
+
+  test("transactions that publish share one round, once the client has sent enough of them to keep its rounds whole", () => {
+    const { direct, measure } = open();
+    const lines = times(20, () => [...writes, "MULTI", "INCR {a}m", "PUBLISH c m", "EXEC"]);
+    const replies = direct.ask(...lines);
+    measure(...lines);
+    direct.ask("FLUSHALL");
+    expect(measure(...lines)).toEqual({ replies, rounds: 1, refusals: 0 });
   });
 
   test.each<[string, number, number, Line]>([
@@ -245,12 +254,14 @@ test("a transaction publishes although its client has left right behind it", () 
   expect([messages(), direct.ask("GET n")]).toEqual([["m"], ["1"]]);
 });
 
-test("a transaction whose reply is lost publishes once", () => {
-  const { site, client, subscribe } = start();
+test("a transaction that has committed publishes, although its reply is lost and its client times out", () => {
+  const { run, site, client, direct, subscribe } = start();
   const messages = subscribe();
-  site.loseReply("DEFERRED", () => client.send("MULTI", "INCR n", "PUBLISH c m", "EXEC")).break();
-  expect(client.take(4).at(-1)).toBe("[1 1]");
-  expect(messages()).toEqual(["m"]);
+  site.loseReply("GUARD", () => client.send("MULTI", "INCR n", "PUBLISH c m", "EXEC"));
+  run.runFor(250);
+  client.events?.onClose();
+  run.runFor(3_000);
+  expect([messages(), direct.ask("GET n")]).toEqual([["m"], ["1"]]);
 });
 
 test.each([
@@ -293,5 +304,5 @@ test("a cluster that does not announce the options gets none, and only short rea
   const lines = ["INCR n", "PUBLISH c 1", "GET n", "INCR n", "HGETALL h", "MULTI", "INCR n", "PUBLISH c 2", "EXEC"];
   expect(client.ask(...lines)).toEqual(["1", "1", "1", "2", "[]", "OK", "QUEUED", "QUEUED", "[3 1]"]);
   expect([messages(), run.proxy.counts.rounds - rounds]).toEqual([["1", "2"], 2]);
-  expect(site.wires.filter(({ sent }) => /BOUNDED|DEFERRED/.test(sent))).toEqual([]);
+  expect(site.wires.filter(({ sent }) => /BOUNDED/.test(sent))).toEqual([]);
 });

@@ -21,8 +21,8 @@ import { OK, QUEUED } from "./transaction.ts";
 import { commandsOf, isTransaction, type Unit, type WholeTransaction } from "./unit.ts";
 
 /** The options of SHERD.ROUND, in their order. */
-const OPTIONS = ["GUARD", "JOINED", "BOUNDED", "DEFERRED"];
-const [GUARD, JOINED, BOUNDED, DEFERRED] = [1, 2, 4, 8];
+const OPTIONS = ["GUARD", "JOINED", "BOUNDED"];
+const [GUARD, JOINED, BOUNDED] = [1, 2, 4];
 /** The command for each set of options. */
 const ROUNDS = Array.from({ length: 2 ** OPTIONS.length }, (_, set) =>
   encodeCommand(["SHERD.ROUND", ...OPTIONS.filter((_option, bit) => (set >> bit) % 2 === 1)]),
@@ -41,6 +41,8 @@ export class Part {
   bytes = 0;
   hasLongWrite = false;
   hasScript = false;
+  /** One of its transactions has a PUBLISH. */
+  publishes = false;
   /** The part uses several shards mostly because of the order of its units. */
   isForOrder = false;
   /** The attempt on a lane, until its reply has been considered. */
@@ -52,12 +54,11 @@ export class Part {
   #attempts: Attempts | undefined;
   /** After the request has failed as a whole, it is sent as smaller ones. These are left, with the next one last. */
   #later: Unit[][] | undefined;
-  /** The cluster whose nodes know BOUNDED and DEFERRED. If another has taken its place, the request goes without them. */
+  /** The cluster whose nodes know BOUNDED. If another has taken its place, the request goes without that option. */
   readonly #clusterId: string | undefined;
   #mayBound: boolean;
   #hasBoundedRead = false;
   #hasReadOnlyScript = false;
-  #publishes = false;
 
   constructor(caller: Caller, shard: number, clusterId?: string) {
     this.#caller = caller;
@@ -81,9 +82,9 @@ export class Part {
     this.bytes += command.bytes.length;
     this.hasLongWrite ||= command.kind === "longWrite";
     this.hasScript ||= command.kind === "script";
+    this.publishes ||= command.kind === "publish";
     this.#hasBoundedRead ||= command.kind === "boundedRead";
     this.#hasReadOnlyScript ||= command.kind === "script" && command.isBounded;
-    this.#publishes ||= command.kind === "publish";
   }
 
   get isDone(): boolean {
@@ -140,7 +141,7 @@ export class Part {
     const joined = this.isForOrder && laneState !== undefined ? JOINED : 0;
     const guard = this.#transaction === undefined ? 0 : GUARD + joined;
     if (greeted?.clusterId !== this.#clusterId) return guard;
-    return guard + (this.#isBounded ? BOUNDED : 0) + (this.#publishes ? DEFERRED : 0);
+    return guard + (this.#isBounded ? BOUNDED : 0);
   }
 
   /** Handles the replies to `send`, which begin at `from`. Some are missing if the connection was lost. */
@@ -251,7 +252,7 @@ export class Part {
     if (next === undefined) return;
     this.commands = [];
     this.#transaction = undefined;
-    this.#hasBoundedRead = this.#hasReadOnlyScript = this.#publishes = false;
+    this.#hasBoundedRead = this.#hasReadOnlyScript = false;
     // A unit that is sent alone has the limits that it would have without the proxy.
     this.#mayBound = this.#clusterId !== undefined && next.length > 1;
     for (const unit of next) this.add(unit);

@@ -38,6 +38,8 @@ class Traits {
     this.isLong = this.mayLeaveShard = this.isUnpredictable = false;
     if (isTransaction(unit)) for (const command of unit.commands) this.#add(caller, command);
     else this.#add(caller, unit);
+    // The proxy's node publishes for a transaction, which must therefore follow all parts.
+    if (this.publishes) this.shard = NO_SHARD;
   }
 
   #add(caller: Caller, command: Command): void {
@@ -86,11 +88,13 @@ export class RoundPlan {
   readonly #order: ReturnType<typeof orderOf>;
   readonly #isWhole: boolean;
   readonly #next: Traits = new Traits();
-  /** It is defined if all nodes know the options BOUNDED and DEFERRED. */
+  /** It is defined if all nodes know the option BOUNDED. */
   readonly #clusterId: string | undefined;
   #lookupsLeft: number;
   #boundedReadsLeft: number;
   #publishes = false;
+  /** A message follows the round. One of a transaction does not, because it must not be lost once that has committed. */
+  #hasLateMessage = false;
   #bytes = 0;
   /** A script may still need other shards, so the round uses only one. */
   #hasBarrier = false;
@@ -116,8 +120,8 @@ export class RoundPlan {
     const mayBound = this.#clusterId !== undefined && (site?.sessions.replyBytes ?? 0) < STORED_REPLY_BYTES_MAX;
     this.#boundedReadsLeft = mayBound && !isTracking ? caller.costs.boundedReadsMax : 0;
     for (let unit = this.#peek(); unit !== undefined && this.#take(unit); unit = this.#peek());
-    // Only the messages must stay on the proxy's node, and they follow the parts.
-    caller.input.isPinned = false;
+    // Only the messages must stay on the proxy's node, and those outside transactions follow the parts.
+    caller.input.isPinned = (this.crossShardPart ?? this.parts[0])?.publishes === true;
     if (this.parts.length > 1) coverageProbe("proxy: round split by shard");
     const whole = this.#order === "yes" && hasSeveralShards(caller) ? this.parts[0] : undefined;
     if (whole?.shard === NO_SHARD) whole.isForOrder = 2 * this.orderedCommands > this.partOf.length;
@@ -145,7 +149,7 @@ export class RoundPlan {
     if (next.hasScript && !this.mayAddScript()) return false;
     // A subscriber would get its own message before the replies to earlier commands.
     if (next.publishes && upstream.state?.isSubscribed === true) return false;
-    if (next.publishes && isTransaction(unit) && this.#clusterId === undefined) return false;
+    if (next.publishes && isTransaction(unit) && !this.mayAddPublishingTransaction()) return false;
     const { length } = this.partOf;
     return length === 0 || (length < BATCH_COMMANDS_MAX && this.#bytes + next.bytes <= BATCH_BYTES_MAX);
   }
@@ -163,6 +167,7 @@ export class RoundPlan {
       caller.input.take();
       this.partOf.push(undefined);
       this.hasKeylessCommands = true;
+      this.#hasLateMessage ||= next.publishes;
       this.hasOnlyReads &&= !next.publishes;
       return true;
     }
@@ -255,6 +260,11 @@ export class RoundPlan {
   /** A script's messages would overtake those that follow the round. */
   mayAddScript(): boolean {
     return !this.#publishes;
+  }
+
+  /** So would those of a transaction. */
+  mayAddPublishingTransaction(): boolean {
+    return this.#clusterId !== undefined && !this.#hasLateMessage;
   }
 
   /** Whether a unit of one shard may run before the round's cross-shard units. */

@@ -8,7 +8,7 @@ import type { Command, Frame } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 import { attemptOnLanes, awaitSlowLane } from "./lane-attempts.ts";
-import { lateCommandsOf, runLateCommands } from "./late-commands.ts";
+import { runLateCommands } from "./late-commands.ts";
 import { Part } from "./part.ts";
 import type { RoundPlan } from "./round-plan.ts";
 import { NO_SHARD } from "./shards.ts";
@@ -84,8 +84,7 @@ export function* runRound(caller: Caller, plan: RoundPlan): Task {
   for (const { replies } of parts) replies.reverse();
   crossShardPart?.replies.reverse();
   const replies = partOf.map((part) => part?.replies.pop());
-  const late = plan.hasKeylessCommands ? lateCommandsOf(input.taken, replies) : [];
-  if (late.length > 0) yield* runLateCommands(caller, late, replies);
+  if (plan.hasKeylessCommands) yield* runLateCommands(caller, replies);
   for (let at = 0; at < replies.length; at += 1) deliver(caller, input.taken[at] as Command, replies[at] as Frame);
   caller.upstream.clearCacheIfInDoubt();
 }

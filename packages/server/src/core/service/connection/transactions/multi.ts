@@ -80,8 +80,6 @@ export class Multi {
   isJoined = false;
   /** The commands that may be long have the limits of logged reads. */
   isBounded = false;
-  /** A proxy sends the messages itself once the transaction has committed. */
-  defersMessages = false;
   /** The internal command that carries the transaction. Its variant says whether it reads, writes, or may add data. */
   spec: CommandSpec = transactions.read;
   /** The transaction's first key. Its slot gets the multi-slot flag if other keys are in other slots. */

@@ -6,7 +6,6 @@ interface RoundOptions {
   readonly lostKey: Uint8Array | undefined;
   readonly isJoined: boolean;
   readonly isBounded: boolean;
-  readonly isDeferred: boolean;
 }
 
 /** Returns undefined after a syntax error. */
@@ -22,6 +21,6 @@ export function parseRoundOptions(args: readonly Uint8Array[]): RoundOptions | u
   const lostKey = hasLostWatch ? args[at] : undefined;
   at += Number(hasLostWatch);
   const isJoined = isGuard && !hasLostWatch && takes("joined");
-  const options = { isGuard, lostKey, isJoined, isBounded: takes("bounded"), isDeferred: takes("deferred") };
+  const options = { isGuard, lostKey, isJoined, isBounded: takes("bounded") };
   return at === args.length ? options : undefined;
 }

@@ -9,7 +9,6 @@ import {
   errorReply,
   findSubcommand,
   isWrite,
-  NIL,
   noEffectError,
   OK,
   proxyCommands,
@@ -244,7 +243,6 @@ export class Transactions implements TransactionState {
     const multi = this.#multi as Multi;
     multi.isJoined ||= options?.isJoined === true;
     multi.isBounded ||= options?.isBounded === true && boundsRounds(this.#shared.node);
-    multi.defersMessages ||= options?.isDeferred === true;
     const error = options === undefined ? SYNTAX_ERROR : options.lostKey && this.#loseWatch(multi, options.lostKey);
     if (error !== undefined) this.abort();
     return error ?? OK;
@@ -276,7 +274,6 @@ export class Transactions implements TransactionState {
     const copiedArgs = args.map((arg) => arg.slice());
     // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
     if (spec.name === "unwatch") return multi.addLocal(copiedArgs, () => OK);
-    if (multi.defersMessages && PUBLISHES.has(spec.name)) return multi.addLocal([], () => NIL);
     // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
     const selected = spec.name === "select" ? parseDatabase(copiedArgs[0] as Uint8Array) : undefined;
     const error = subcommandOrArityError(spec, copiedArgs) ?? (typeof selected === "number" ? undefined : selected);
