@@ -158,8 +158,8 @@ const staged = withProfile(LANES, [
   },
   {
     name: "round-script-overtakes-message",
-    what: "a script joins a round whose PUBLISH is sent after it",
-    make: () => patched(RoundPlan, () => ({ mayAddScript: () => true })),
+    what: "a script may publish in a round whose earlier PUBLISH is sent after it",
+    make: () => patched(RoundPlan, () => ({ startsStage: () => false })),
     breaks: "a round publishes what its client would, in order",
   },
   {

@@ -8,7 +8,7 @@ import { allCommands, type CommandSpec } from "sherd/core/execution/commands";
 import { beforeAll, expect, test } from "vitest";
 import { ZONE_TIMING } from "../testing/zone-scenario.ts";
 import { CASES, type Case } from "./testing/cases.ts";
-import { type Exemption, NEED_NO_CASE, SLOW } from "./testing/exemptions.ts";
+import { type Exemption, NEED_NO_CASE, SLOW, SLOW_DIRECTLY } from "./testing/exemptions.ts";
 import { SharedConnections } from "./testing/shared-connection.ts";
 
 const SLOWDOWN_MAX = 2;
@@ -44,6 +44,7 @@ test("every exemption applies to a command", () => {
       return of.split(/\s+/).filter((word) => !specs.some((spec) => isNamed(spec, word)));
     });
   expect([...unused(NEED_NO_CASE, SPECS), ...unused(SLOW, [...MEASURED])]).toEqual([]);
+  expect(CASES.map(({ text }) => text)).toEqual(expect.arrayContaining(Object.keys(SLOW_DIRECTLY)));
 });
 
 const clusters = new Map<number, SharedConnections>();
@@ -74,6 +75,7 @@ test.each(CASES.map((mixed) => [mixed.text, mixed] as const))("%s", (_, mixed) =
     const text = `${waits.toFixed(0)} waits instead of ${plainWaits[at]!.toFixed(0)} ${route}, with ${shards} shards`;
     return waits > SLOWDOWN_MAX * plainWaits[at]! ? [text] : [];
   });
+  if (mixed.text in SLOW_DIRECTLY) return expect(slow).toEqual(Array(2).fill(expect.stringContaining("directly")));
   const exemption = SLOW.find((one) => specsOf(mixed).some((spec) => covers(one, spec)));
   if (exemption === undefined) expect(slow).toEqual([]);
   else expect(slow, `This exemption is no longer needed: ${exemption.reason}`).not.toEqual([]);

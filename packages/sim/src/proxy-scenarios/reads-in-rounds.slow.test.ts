@@ -128,6 +128,60 @@ describe.each([
     expect(messages()).toEqual(["1", "2", "3", "4", "5", "6", "7"]);
   });
 
+  /** It counts its runs, and publishes its argument if it has one. */
+  const counting = (tag: string, ...message: string[]): Line => [
+    "EVAL",
+    "if ARGV[1] then redis.call('publish', 'c', ARGV[1]) end return redis.call('incr', KEYS[1])",
+    "1",
+    `${tag}n`,
+    ...message,
+  ];
+
+  test("a script behind a message ends no round, except for a while after one has published", () => {
+    const { measure, subscribe } = open();
+    const lines = times(10, () => ["PUBLISH c m", counting("{a}")]);
+    expect(measure(...lines)).toMatchObject({ rounds: 1, refusals: 0 });
+    const messages = subscribe();
+    const publishing = ["PUBLISH c 1", counting("{a}", "2")];
+    expect(measure(...publishing)).toMatchObject({ replies: ["1", "11"], refusals: 1 });
+    expect(measure(...publishing)).toMatchObject({ replies: ["1", "12"], refusals: 0 });
+    expect(messages()).toEqual(["1", "2", "1", "2"]);
+    const rounds = times(5, () => [measure(...lines).rounds]);
+    expect([rounds[0], rounds.at(-1)]).toEqual([10, 1]);
+  });
+
+  test("a round whose script publishes behind a message runs each command once, and in order", () => {
+    const { client, direct, measure, subscribe } = open();
+    // The script then no longer keeps a round in one shard.
+    client.ask(...times(110, () => [counting("{a}")]));
+    const lines = [
+      ...writes,
+      "PUBLISH c 1",
+      counting("{a}", "2"),
+      counting("{b}"),
+      "MULTI",
+      "INCR {c}n",
+      "PUBLISH c 3",
+      "EXEC",
+      "PING",
+      counting("{a}", "4"),
+      ...writes,
+      "MSET {a}n 10 {b}n 20",
+      "PUBLISH c 5",
+      counting("{b}", "6"),
+      "PUBLISH c 7",
+    ];
+    const [expected, actual] = [() => ({ replies: direct.ask(...lines), refusals: 1 }), () => measure(...lines)].map(
+      (send) => {
+        direct.ask("FLUSHALL");
+        const messages = subscribe();
+        const { replies, refusals } = send();
+        return { replies, isRefused: refusals > 0, messages: messages().join(" ") };
+      },
+    );
+    expect(actual).toEqual({ ...expected, messages: "1 2 3 4 5 6 7" });
+  });
+
   const reads = ["LRANGE {a}l 0 -1", "GET {b}k", "PING", "HGETALL {c}h"];
   test.each([["TIME"], ["PUBLISH c m"], [`EVAL_RO ${GET_SCRIPT} 1 {a}k`], ["MULTI", "LRANGE {a}l 0 -1", "EXEC"]])(
     "a load of only reads and %s stays out of the log",
@@ -246,6 +300,17 @@ test("a refused round sends no message of its scripts, so the repetition sends t
   expect([measure(script, "LRANGE l 0 -1").refusals, messages()]).toEqual([1, ["m"]]);
 });
 
+test("a script whose refusal is lost publishes once, and after the earlier message", () => {
+  const { site, client, subscribe } = start();
+  const messages = subscribe();
+  const script = ["EVAL", "redis.call('publish', 'c', '2') return 2", "1", "k"];
+  site.loseReply("SILENT", () => client.send("INCR n", "PUBLISH c 1", script)).break();
+  expect([client.take(3), messages()]).toEqual([
+    ["1", "1", "2"],
+    ["1", "2"],
+  ]);
+});
+
 test("a transaction publishes although its client has left right behind it", () => {
   const { client, direct, subscribe } = start();
   const messages = subscribe();
@@ -304,5 +369,6 @@ test("a cluster that does not announce the options gets none, and only short rea
   const lines = ["INCR n", "PUBLISH c 1", "GET n", "INCR n", "HGETALL h", "MULTI", "INCR n", "PUBLISH c 2", "EXEC"];
   expect(client.ask(...lines)).toEqual(["1", "1", "1", "2", "[]", "OK", "QUEUED", "QUEUED", "[3 1]"]);
   expect([messages(), run.proxy.counts.rounds - rounds]).toEqual([["1", "2"], 2]);
-  expect(site.wires.filter(({ sent }) => /BOUNDED/.test(sent))).toEqual([]);
+  expect(client.ask("PUBLISH c 3", "EVAL return(1) 1 n").at(-1)).toBe("1");
+  expect(site.wires.filter(({ sent }) => /BOUNDED|SILENT/.test(sent))).toEqual([]);
 });

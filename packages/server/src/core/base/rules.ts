@@ -347,7 +347,7 @@ const FIRST_LEVELS = {
   // Level 9: pipelines
   /** Any read for which `mayBeLogged` holds may be logged, within the limits of a logged read. */
   logsAnyRead: 9,
-  /** A transaction may have bounded commands, and has no effect if one exceeds the limits of a logged read. */
+  /** A transaction may have bounded commands, and has no effect if one exceeds the limits of a logged read or publishes. */
   boundsRounds: 9,
   /** The coordinator reports its commands to the shards' leaders, for the statistics of slots. */
   reportsCoordinatorLoad: 9,

@@ -93,6 +93,9 @@ const TEXT = `
 
   EVAL $write 1 string:#; EVALSHA $writeSha 1 string:#; FCALL write 1 string:#
   EVAL_RO $read 1 string:#; EVALSHA_RO $readSha 1 string:#; FCALL_RO read 1 string:#
+  PUBLISH news 1 | EVAL $write 1 string:#; PUBLISH news 1 | EVALSHA $writeSha 1 string:#
+  PUBLISH news 1 | FCALL write 1 string:#; PUBLISH news 1 | EVAL_RO $read 1 string:#
+  PUBLISH news 1 | EVALSHA_RO $readSha 1 string:#; PUBLISH news 1 | FCALL_RO read 1 string:#
   MULTI | INCR string:# | EXPIRE string:# 3600 | EXEC
   MULTI | HGETALL hash:# | EXPIRE hash:# 3600 | EXEC
   MULTI | INCR string:# | PUBLISH news 1 | EXEC

@@ -66,3 +66,12 @@ export const SLOW: readonly Exemption[] = [
     of: ({ blocks, keysAfterKeyword }) => blocks !== undefined && keysAfterKeyword === undefined,
   },
 ];
+
+const MAY_PUBLISH = "A script that may write could publish, so it waits for the message, and that for the writes.";
+
+/** These cases must be slow on a direct connection, and fast through the proxy. */
+export const SLOW_DIRECTLY: Readonly<Record<string, string>> = {
+  "PUBLISH news 1 | EVAL $write 1 string:#": MAY_PUBLISH,
+  "PUBLISH news 1 | EVALSHA $writeSha 1 string:#": MAY_PUBLISH,
+  "PUBLISH news 1 | FCALL write 1 string:#": MAY_PUBLISH,
+};

@@ -74,7 +74,7 @@ export class SharedConnections {
   countWaits(route: Route, mixed?: Case): number {
     const run = this.#run;
     const client = route === "directly" ? run.site.direct(run.node) : run.connect();
-    const isScript = mixed !== undefined && /^(EVAL|FCALL)/.test(mixed.text);
+    const isScript = mixed !== undefined && /EVAL|FCALL/.test(mixed.text);
     const warmUp = isScript ? this.#prepare(mixed, SCRIPT_RUNS) : [];
     const cases = mixed === undefined ? [] : this.#prepare(mixed, OPERATIONS / EVERY);
     const operations = Array.from(

@@ -105,6 +105,7 @@ export { StreamDryRun } from "./families/streams/dry-run.ts";
 export {
   BOUNDED_REPLIES_BYTES_MAX,
   commandNumberOf,
+  isWritingScript,
   needsBounds,
   ROUND_LIMIT,
 } from "./families/transactions/bounded-commands.ts";

@@ -327,7 +327,7 @@ export interface QueuedCommand {
   readonly database?: number;
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
-  /** It has the limits of a logged read. */
+  /** It has the limits of a logged read. A script that may write keeps its own limits, but must not publish. */
   readonly isBounded?: true;
 }
 
@@ -409,6 +409,8 @@ export interface ScriptCall {
 export interface Scripts {
   /** Runs a script in the context of the command that carries it. */
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply;
+  /** Whether a script of the current command has published. */
+  readonly hasPublished: boolean;
   /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
   load(text: Uint8Array, level: Level): Reply;
   textOf(sha: Uint8Array): Uint8Array | undefined;

@@ -187,6 +187,10 @@ export class ShardScripts implements Scripts {
     return this.#runs > 0;
   }
 
+  get hasPublished(): boolean {
+    return this.#effects.some(({ type }) => type === "publish");
+  }
+
   /** The size of the messages that the command's scripts have published. */
   get publishedBytes(): number {
     let bytes = 0;

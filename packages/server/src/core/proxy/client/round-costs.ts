@@ -41,6 +41,7 @@ export class RoundCosts {
   #exclusions: Map<number, number> | undefined;
   #usualMs = 0;
   #longWritesAlone = 0;
+  #scriptExclusions = 0;
 
   /** The most lookups in one round. */
   get lookupsMax(): number {
@@ -65,6 +66,17 @@ export class RoundCosts {
   onOverLimit(number: number): void {
     this.#exclusions ??= new Map();
     this.#exclusions.set(number, EXCLUSIONS_AFTER_REFUSAL);
+  }
+
+  /** Returns true if a script that may write must not follow a message in the round that is being planned, and counts that. */
+  excludesScriptBehindMessage(): boolean {
+    if (this.#scriptExclusions === 0) return false;
+    this.#scriptExclusions -= 1;
+    return true;
+  }
+
+  onSilentRoundRefused(): void {
+    this.#scriptExclusions = EXCLUSIONS_AFTER_REFUSAL;
   }
 
   /** Most writes that are declared long, such as LREM, are short. One that is not must be sent alone, where it can pause. */

@@ -21,8 +21,8 @@ import { OK, QUEUED } from "./transaction.ts";
 import { commandsOf, isTransaction, type Unit, type WholeTransaction } from "./unit.ts";
 
 /** The options of SHERD.ROUND, in their order. */
-const OPTIONS = ["GUARD", "JOINED", "BOUNDED"];
-const [GUARD, JOINED, BOUNDED] = [1, 2, 4];
+const OPTIONS = ["GUARD", "JOINED", "BOUNDED", "SILENT"];
+const [GUARD, JOINED, BOUNDED, SILENT] = [1, 2, 4, 8];
 /** The command for each set of options. */
 const ROUNDS = Array.from({ length: 2 ** OPTIONS.length }, (_, set) =>
   encodeCommand(["SHERD.ROUND", ...OPTIONS.filter((_option, bit) => (set >> bit) % 2 === 1)]),
@@ -45,6 +45,8 @@ export class Part {
   publishes = false;
   /** The part uses several shards mostly because of the order of its units. */
   isForOrder = false;
+  /** One of its scripts is behind a message that follows the round, so none may publish. */
+  isSilent = false;
   /** The attempt on a lane, until its reply has been considered. */
   onLane: LaneRequest | undefined;
   readonly #caller: Caller;
@@ -56,6 +58,9 @@ export class Part {
   #later: Unit[][] | undefined;
   /** The cluster whose nodes know BOUNDED. If another has taken its place, the request goes without that option. */
   readonly #clusterId: string | undefined;
+  /** The units that wait for their stage of the round. */
+  #held: Unit[] = [];
+  #repliesTaken = 0;
   #mayBound: boolean;
   #hasBoundedRead = false;
   #hasReadOnlyScript = false;
@@ -89,6 +94,31 @@ export class Part {
 
   get isDone(): boolean {
     return this.#units.length === 0;
+  }
+
+  get isHeld(): boolean {
+    return this.#held.length > 0;
+  }
+
+  /** Withdraws the part's first request, which must have had no effect. `resume` then sends its units. */
+  hold(): void {
+    this.release();
+    this.#held = this.#units;
+    this.#units = [];
+    this.isSilent = this.isForOrder = false;
+  }
+
+  /** Makes a request of the held units that are among the commands of the next stage. Returns false if there are none. */
+  resume(stage: ReadonlySet<Command>): boolean {
+    const count = this.#held.findLastIndex((unit) => stage.has(commandsOf(unit)[0] as Command)) + 1;
+    if (count > 0) this.#beginRequest(this.#held.splice(0, count));
+    return count > 0;
+  }
+
+  /** Returns the replies one by one. */
+  takeReply(): Frame | undefined {
+    this.#repliesTaken += 1;
+    return this.replies[this.#repliesTaken - 1];
   }
 
   get attempts(): Attempts {
@@ -140,8 +170,10 @@ export class Part {
     // Only a node that has lanes knows JOINED.
     const joined = this.isForOrder && laneState !== undefined ? JOINED : 0;
     const guard = this.#transaction === undefined ? 0 : GUARD + joined;
-    if (greeted?.clusterId !== this.#clusterId) return guard;
-    return guard + (this.#isBounded ? BOUNDED : 0);
+    // A node that does not know SILENT must refuse the request.
+    const required = guard + (this.isSilent ? SILENT : 0);
+    if (greeted?.clusterId !== this.#clusterId) return required;
+    return required + (this.#isBounded ? BOUNDED : 0);
   }
 
   /** Handles the replies to `send`, which begin at `from`. Some are missing if the connection was lost. */
@@ -197,7 +229,11 @@ export class Part {
     const verdict = attempts.judge(error, queueReplies);
     if (verdict !== "final") return verdict;
     if (errorKindOf(error) === "INDETERMINATE") for (const unit of this.#units) this.#addReply(unit, error);
-    else if (errorKindOf(error) === ROUND_LIMIT) this.#splitAtCommand(error);
+    else if (this.isSilent) {
+      this.#caller.costs.onSilentRoundRefused();
+      this.hold();
+      return "final";
+    } else if (errorKindOf(error) === ROUND_LIMIT) this.#splitAtCommand(error);
     else if (this.#units.length > 1) {
       coverageProbe("proxy: round sent singly");
       this.#sendSingly(this.#units);
@@ -249,13 +285,16 @@ export class Part {
     let next = this.#later?.pop();
     for (; next?.[0] instanceof Command && next[0].kind === "publish"; next = this.#later?.pop())
       this.replies.push(undefined);
-    if (next === undefined) return;
+    if (next !== undefined) this.#beginRequest(next);
+  }
+
+  #beginRequest(units: readonly Unit[]): void {
     this.commands = [];
     this.#transaction = undefined;
     this.#hasBoundedRead = this.#hasReadOnlyScript = false;
     // A unit that is sent alone has the limits that it would have without the proxy.
-    this.#mayBound = this.#clusterId !== undefined && next.length > 1;
-    for (const unit of next) this.add(unit);
+    this.#mayBound = this.#clusterId !== undefined && units.length > 1;
+    for (const unit of units) this.add(unit);
   }
 
   /** Fails the current request. */

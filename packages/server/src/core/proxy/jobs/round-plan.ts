@@ -23,7 +23,8 @@ class Traits {
   bytes = 0;
   /** One of its commands has recently exceeded its limits. */
   isExcluded = false;
-  hasScript = false;
+  /** A read-only script cannot publish. */
+  hasWritingScript = false;
   publishes = false;
   isLong = false;
   /** It has a script that has not shown yet that it stays in its shard. */
@@ -34,7 +35,7 @@ class Traits {
   read(caller: Caller, unit: Unit): void {
     this.shard = undefined;
     this.commands = this.lookups = this.boundedReads = this.bytes = 0;
-    this.isExcluded = this.hasScript = this.publishes = false;
+    this.isExcluded = this.hasWritingScript = this.publishes = false;
     this.isLong = this.mayLeaveShard = this.isUnpredictable = false;
     if (isTransaction(unit)) for (const command of unit.commands) this.#add(caller, command);
     else this.#add(caller, unit);
@@ -50,7 +51,7 @@ class Traits {
     this.lookups += Number(kind === "lookup");
     this.boundedReads += Number(kind === "boundedRead");
     this.isExcluded ||= command.isBounded && caller.costs.excludes(command);
-    this.hasScript ||= kind === "script";
+    this.hasWritingScript ||= kind === "script" && command.mayWrite;
     this.publishes ||= kind === "publish";
     this.bytes += bytes.length;
     this.isLong ||= kind === "longWrite";
@@ -78,6 +79,11 @@ export class RoundPlan {
   crossShardPart: Part | undefined;
   /** The part of each command that was taken. It is undefined for one that follows the round. */
   readonly partOf: (Part | undefined)[] = [];
+  /**
+   * The position of the first script that may write behind each run of messages. If the round cannot run silently, a new
+   * *stage* begins at each, so that the messages are sent first.
+   */
+  readonly stageStarts: number[] = [];
   /** The number of units with a write that may be long. */
   longWrites = 0;
   hasOnlyReads = true;
@@ -88,10 +94,11 @@ export class RoundPlan {
   readonly #order: ReturnType<typeof orderOf>;
   readonly #isWhole: boolean;
   readonly #next: Traits = new Traits();
-  /** It is defined if all nodes know the option BOUNDED. */
+  /** It is defined if all nodes know the options BOUNDED and SILENT. */
   readonly #clusterId: string | undefined;
   #lookupsLeft: number;
   #boundedReadsLeft: number;
+  /** The last stage has a message. */
   #publishes = false;
   /** A message follows the round. One of a transaction does not, because it must not be lost once that has committed. */
   #hasLateMessage = false;
@@ -146,7 +153,7 @@ export class RoundPlan {
     const next = this.#next;
     if (next.isExcluded || next.lookups > this.#lookupsLeft || next.boundedReads > this.#boundedReadsLeft) return false;
     if (next.isLong && this.longWrites >= costs.longWritesMax) return false;
-    if (next.hasScript && !this.mayAddScript()) return false;
+    if (this.startsStage() && (this.#clusterId === undefined || costs.excludesScriptBehindMessage())) return false;
     // A subscriber would get its own message before the replies to earlier commands.
     if (next.publishes && upstream.state?.isSubscribed === true) return false;
     if (next.publishes && isTransaction(unit) && !this.mayAddPublishingTransaction()) return false;
@@ -161,9 +168,9 @@ export class RoundPlan {
     const isSlow = (next.isLong || this.longWrites > 0) && !caller.costs.areLongWritesShort;
     if ((isSlow && this.partOf.length > 0) || !this.#admits(unit)) return false;
     this.#bytes += next.bytes;
-    this.#publishes ||= next.publishes;
     this.hasKeylessCommands ||= next.publishes;
     if (!isTransaction(unit) && isKeyless(unit)) {
+      this.#publishes ||= next.publishes;
       caller.input.take();
       this.partOf.push(undefined);
       this.hasKeylessCommands = true;
@@ -175,6 +182,7 @@ export class RoundPlan {
     const part = this.#isWhole ? this.#wholeWith(shard) : this.#partFor(unit, shard);
     if (part === undefined) return false;
     part.add(unit);
+    this.#orderMessages(part);
     // A slow write would hold up its lane.
     if (isSlow) part.shard = NO_SHARD;
     const count = next.commands + (isTransaction(unit) ? 2 : 0);
@@ -190,6 +198,15 @@ export class RoundPlan {
     this.hasOnlyReads &&= next.lookups + next.boundedReads === count;
     if (hasSeveralShards(caller)) this.#countUnit(shard === NO_SHARD);
     return true;
+  }
+
+  #orderMessages(part: Part): void {
+    if (this.startsStage()) {
+      this.stageStarts.push(this.partOf.length);
+      this.#publishes = false;
+    }
+    part.isSilent ||= this.#next.hasWritingScript && this.stageStarts.length > 0;
+    this.#publishes ||= this.#next.publishes;
   }
 
   #countUnit(isCrossShard: boolean): void {
@@ -257,12 +274,12 @@ export class RoundPlan {
     return this.crossShardPart;
   }
 
-  /** A script's messages would overtake those that follow the round. */
-  mayAddScript(): boolean {
-    return !this.#publishes;
+  /** Whether the next unit has a script whose messages would overtake those of the last stage. */
+  startsStage(): boolean {
+    return this.#next.hasWritingScript && this.#publishes;
   }
 
-  /** So would those of a transaction. */
+  /** A transaction's messages would overtake those that follow the round. */
   mayAddPublishingTransaction(): boolean {
     return this.#clusterId !== undefined && !this.#hasLateMessage;
   }

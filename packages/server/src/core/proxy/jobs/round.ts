@@ -71,20 +71,37 @@ function* attempt(
   return failed;
 }
 
+const isHeld = (part: Part): boolean => part.isHeld;
+
+/** Runs the held units of one stage, after a part was refused that had to be silent. */
+function* runStage(caller: Caller, { parts, crossShardPart }: RoundPlan, stage: ReadonlySet<Command>): Task {
+  const resumed = parts.filter((part) => part.resume(stage));
+  yield* runParts(caller, resumed);
+  if (crossShardPart?.resume(stage) === true) yield* runParts(caller, [crossShardPart]);
+}
+
 /** The plan's commands must be the only ones that the job has taken. */
 export function* runRound(caller: Caller, plan: RoundPlan): Task {
   const { input, shared, costs } = caller;
   const { parts, crossShardPart, partOf } = plan;
+  const { isPinned } = input;
   const fromMs = shared.env.monotonicMs();
   yield* runParts(caller, parts);
-  if (crossShardPart !== undefined) yield* runParts(caller, [crossShardPart]);
+  if (parts.some(isHeld)) crossShardPart?.hold();
+  else if (crossShardPart !== undefined) yield* runParts(caller, [crossShardPart]);
   if (parts.length > 0 || crossShardPart !== undefined)
     costs.onRoundEnd(shared.env.monotonicMs() - fromMs, plan.longWrites, shared.order.fastestWriteMs);
   shared.counts.orderedCommands += plan.orderedCommands;
-  for (const { replies } of parts) replies.reverse();
-  crossShardPart?.replies.reverse();
-  const replies = partOf.map((part) => part?.replies.pop());
-  if (plan.hasKeylessCommands) yield* runLateCommands(caller, replies);
+  const hasStages = parts.some(isHeld) || crossShardPart?.isHeld === true;
+  const replies: (Frame | undefined)[] = [];
+  for (const end of hasStages ? [...plan.stageStarts, partOf.length] : [partOf.length]) {
+    const from = replies.length;
+    if (hasStages) yield* runStage(caller, plan, new Set(input.taken.slice(from, end)));
+    for (let at = from; at < end; at += 1) replies.push(partOf[at]?.takeReply());
+    if (plan.hasKeylessCommands) yield* runLateCommands(caller, replies);
+    // The late messages have their replies, so they keep no later stage on the proxy's node.
+    if (hasStages) input.isPinned = isPinned;
+  }
   for (let at = 0; at < replies.length; at += 1) deliver(caller, input.taken[at] as Command, replies[at] as Frame);
   caller.upstream.clearCacheIfInDoubt();
 }

@@ -42,7 +42,8 @@ export function peekTransaction(input: Input): WholeTransaction | undefined {
     const next = input.peek(commands.length + 1);
     if (next?.spec?.name === "exec" && next.args.length === 0 && commands.length > 0)
       return new WholeTransaction(input.peek() as Command, commands, next);
-    if (next === undefined || !(mayJoinRound(next) || isKeyless(next)) || (publishes && next.kind === "script")) break;
+    if (next === undefined || !(mayJoinRound(next) || isKeyless(next))) break;
+    if (publishes && next.kind === "script" && next.mayWrite) break;
     publishes ||= next.kind === "publish";
     commands.push(next);
     bytes += next.bytes.length;

@@ -15,6 +15,7 @@ import {
   crossKeyError,
   type ErrorReply,
   err,
+  isWritingScript,
   needsBounds,
   type Reply,
   type ShardOf,
@@ -80,6 +81,8 @@ export class Multi {
   isJoined = false;
   /** The commands that may be long have the limits of logged reads. */
   isBounded = false;
+  /** It fails without effect if a script publishes. */
+  isSilent = false;
   /** The internal command that carries the transaction. Its variant says whether it reads, writes, or may add data. */
   spec: CommandSpec = transactions.read;
   /** The transaction's first key. Its slot gets the multi-slot flag if other keys are in other slots. */
@@ -161,7 +164,7 @@ export class Multi {
     if (error !== undefined || this.aborted) return error;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
-    const isBounded = this.isBounded && needsBounds(spec, args);
+    const isBounded = isWritingScript(spec) ? this.isSilent : this.isBounded && needsBounds(spec, args);
     if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot), isBounded))
       return transactionTooLarge(this.limits);
     this.costs.add(spec, args);

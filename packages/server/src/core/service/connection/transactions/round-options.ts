@@ -6,6 +6,7 @@ interface RoundOptions {
   readonly lostKey: Uint8Array | undefined;
   readonly isJoined: boolean;
   readonly isBounded: boolean;
+  readonly isSilent: boolean;
 }
 
 /** Returns undefined after a syntax error. */
@@ -21,6 +22,7 @@ export function parseRoundOptions(args: readonly Uint8Array[]): RoundOptions | u
   const lostKey = hasLostWatch ? args[at] : undefined;
   at += Number(hasLostWatch);
   const isJoined = isGuard && !hasLostWatch && takes("joined");
-  const options = { isGuard, lostKey, isJoined, isBounded: takes("bounded") };
+  const [isBounded, isSilent] = [takes("bounded"), takes("silent")];
+  const options = { isGuard, lostKey, isJoined, isBounded, isSilent };
   return at === args.length ? options : undefined;
 }

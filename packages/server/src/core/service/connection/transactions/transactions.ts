@@ -243,7 +243,10 @@ export class Transactions implements TransactionState {
     const multi = this.#multi as Multi;
     multi.isJoined ||= options?.isJoined === true;
     multi.isBounded ||= options?.isBounded === true && boundsRounds(this.#shared.node);
-    const error = options === undefined ? SYNTAX_ERROR : options.lostKey && this.#loseWatch(multi, options.lostKey);
+    multi.isSilent ||= options?.isSilent === true;
+    // SILENT cannot be ignored as BOUNDED is, because the order of messages depends on it.
+    const isKnown = options !== undefined && (!options.isSilent || boundsRounds(this.#shared.node));
+    const error = !isKnown ? SYNTAX_ERROR : options.lostKey && this.#loseWatch(multi, options.lostKey);
     if (error !== undefined) this.abort();
     return error ?? OK;
   }

@@ -39,7 +39,7 @@ export interface NodeView {
   readonly room?: "ample" | "little" | "none" | undefined;
   /** It is left out during CLIENT PAUSE, and unless that command reaches all nodes. Since 0.9.0. */
   readonly lanes?: LanesView | undefined;
-  /** All nodes know the option BOUNDED of SHERD.ROUND, and all shards can bound commands. Since 0.10.0. */
+  /** All nodes know the options BOUNDED and SILENT of SHERD.ROUND, and all shards can bound commands. Since 0.10.0. */
   readonly hasRoundOptions?: boolean | undefined;
 }
 
@@ -156,9 +156,9 @@ export const proxyCommands: Readonly<
   round: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.round",
-    syntax: "SHERD.ROUND [GUARD [WATCH-LOST key | JOINED]] [BOUNDED]",
+    syntax: "SHERD.ROUND [GUARD [WATCH-LOST key | JOINED]] [BOUNDED] [SILENT]",
     summary:
-      "Starts a transaction that needs no permission and ignores WATCH. With GUARD it follows MULTI, and starts a failed transaction if MULTI was refused. With WATCH-LOST, the key counts as changed. JOINED says that the transaction combines several. With BOUNDED, it fails without effect if a command that may be long exceeds the limits of a logged read.",
+      "Starts a transaction that needs no permission and ignores WATCH. With GUARD it follows MULTI, and starts a failed transaction if MULTI was refused. With WATCH-LOST, the key counts as changed. JOINED says that the transaction combines several. With BOUNDED, it fails without effect if a command that may be long exceeds the limits of a logged read. With SILENT, it fails without effect if a script publishes.",
     arity: -1,
   }),
   openSlot: defineCommand("proxy", {

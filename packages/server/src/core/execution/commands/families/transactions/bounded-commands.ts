@@ -1,6 +1,7 @@
 /**
  * A *bounded* command of a transaction has the limits of a logged read. If it exceeds them, the whole transaction has no
  * effect. A proxy can therefore put a command that may be long into a round (docs/inside/proxy.md).
+ * The only limit of a bounded script that may write is that it must not publish.
  */
 
 import { coverageProbe, KIB, type Slot } from "../../../../base/index.ts";
@@ -28,6 +29,10 @@ export const BOUNDED_REPLIES_BYTES_MAX: number = 256 * KIB;
 export const needsBounds = (spec: CommandSpec, args: readonly Uint8Array[]): boolean =>
   spec.flags.includes("write") ? mayBeLong(spec, args) : spec.duration !== "lookup" && spec.duration !== "short";
 
+/** Whether the command is a script that may write. A read-only script cannot publish. */
+export const isWritingScript = ({ hasUndeclaredKeys, flags }: CommandSpec): boolean =>
+  hasUndeclaredKeys === true && flags.includes("write");
+
 export const ROUND_LIMIT = "ROUNDLIMIT";
 
 /** The number by which the refusal names a command. All scripts share one, because nodes wrap them in internal commands. */
@@ -49,6 +54,10 @@ export function runBounded(
   { spec, args }: QueuedCommand,
 ): RunResult | undefined {
   const { rows } = progress;
+  if (isWritingScript(spec)) {
+    const reply = runCommand(spec, rows, slot, args, rows.missCount);
+    return reply !== ABORTED && context.scripts.hasPublished ? undefined : reply;
+  }
   const result = context.withinWork?.(LOGGED_READ_WORK_BYTES_MAX, () =>
     runCommand(spec, rows, slot, args, rows.missCount),
   );
