@@ -29,7 +29,7 @@ interface Target {
 
 const APPLICATIONS_PER_SHARD = 2;
 const WARM_UP_WINDOW = 4;
-const WARM_UP_SAMPLES_MAX = 12;
+const WARM_UP_SAMPLES_MAX = 36;
 /** Queues and batches adapt to the limit for this share of the measured time, before that begins. */
 const SETTLING_SHARE = 1 / 3;
 /** A short sample can overlap one more period of the limit. Beyond this share of it, the limit is not in force. */

@@ -2,7 +2,7 @@
  * Measures clusters of several sizes on one host, with each node's main thread limited to a part of a core.
  * docs/inside/benchmarks.md describes the options.
  *
- *   npm run bench -- scale [--nodes 3,6,12] [--rows NAME,...] [--share 0.12] [--seconds 6] [--warm-up 2]
+ *   npm run bench -- scale [--nodes 3,6,12] [--rows NAME,...] [--share 0.08] [--seconds 6] [--warm-up 9]
  *                          [--publish scale | --out DIRECTORY]
  */
 import { inspect, parseArgs } from "node:util";
@@ -24,9 +24,9 @@ const { values } = parseArgs({
   options: {
     nodes: { type: "string", default: "3,6,12" },
     rows: { type: "string" },
-    share: { type: "string", default: "0.12" },
+    share: { type: "string", default: "0.08" },
     seconds: { type: "string", default: "6" },
-    "warm-up": { type: "string", default: "2" },
+    "warm-up": { type: "string", default: "9" },
     publish: { type: "string" },
     out: { type: "string" },
   },

@@ -28,11 +28,11 @@ const row = (load: LoadName, route: Route): Row => ({ name: `${load}-${route}`, 
 
 export const ROWS: readonly Row[] = [
   row("sessions", "cluster"),
-  row("sessions", "unordered"),
+  row("sessions", "slot"),
   row("sessions", "pool"),
   row("sessions", "proxy"),
   row("limiter", "cluster"),
-  row("limiter", "unordered"),
+  row("limiter", "slot"),
   row("bullmq", "cluster"),
   row("bullmq", "proxy"),
   row("tagged", "cluster"),
