@@ -7,7 +7,7 @@
  *   (`request-limits.ts`, `large-requests.ts`), on values (`string-limits.ts`), on CPU time (`work-limits.ts`) and on
  *   memory (`memory-budget.ts`).
  * - Helpers: assertions, byte readers and writers, CRC-32, Redis glob patterns, latency histograms, seeded random
- *   numbers and a rate-limited log.
+ *   numbers, a token bucket and a rate-limited log.
  *
  * Invariants
  * - This folder imports nothing from other folders.
@@ -88,6 +88,7 @@ export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export { inRanges, repeat, runToEnd, type Steps, sortedInSteps } from "./steps.ts";
 export * from "./string-limits.ts";
 export { keyOfMapKey, latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
+export { TokenBucket } from "./token-bucket.ts";
 export { GIB, KIB, MIB } from "./units.ts";
 export * from "./work-limits.ts";
 export { REFERENCED_BYTES_MIN, ZeroCopyWriter } from "./zero-copy-writer.ts";

@@ -1,4 +1,4 @@
-import { assert } from "../../base/index.ts";
+import { assert, TokenBucket } from "../../base/index.ts";
 import { HEDGES_MAX } from "../options.ts";
 
 /** A cluster that is merely slow gets at most this many needless requests. */
@@ -8,30 +8,26 @@ const TOKENS_PER_WIN = 4;
 
 /** Keeps hedged requests from adding to the load of a slow cluster. */
 export class HedgeBudget {
-  #tokens: number = HEDGES_MAX;
+  readonly #bucket: TokenBucket = new TokenBucket(HEDGES_MAX);
   #inFlight = 0;
 
   get isAvailable(): boolean {
-    return this.#tokens >= 1 && this.#inFlight < HEDGES_MAX;
+    return this.#bucket.tokens >= 1 && this.#inFlight < HEDGES_MAX;
   }
 
   /** The caller must call `end` once. */
   begin(): void {
-    this.#tokens -= 1;
+    this.#bucket.take(1);
     this.#inFlight += 1;
   }
 
   end(hasWon: boolean): void {
     assert(this.#inFlight > 0, "a hedge ends once");
     this.#inFlight -= 1;
-    if (hasWon) this.#earn(TOKENS_PER_WIN);
+    if (hasWon) this.#bucket.add(TOKENS_PER_WIN);
   }
 
   tick(elapsedMs: number): void {
-    this.#earn((TOKENS_PER_SECOND * elapsedMs) / 1_000);
-  }
-
-  #earn(tokens: number): void {
-    this.#tokens = Math.min(HEDGES_MAX, this.#tokens + tokens);
+    this.#bucket.add((TOKENS_PER_SECOND * elapsedMs) / 1_000);
   }
 }

@@ -4,6 +4,7 @@ import {
   type Index,
   type ReplicaId,
   SNAPSHOT_WINDOW_CHUNKS,
+  TokenBucket,
   index as toIndex,
 } from "../../base/index.ts";
 import type { SnapshotReader } from "../../storage/store/index.ts";
@@ -11,13 +12,14 @@ import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TIC
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
 import type { OutgoingCopies } from "./outgoing-copies.ts";
 import type { CopyFailure } from "./snapshot-progress.ts";
-import { SnapshotThrottle } from "./snapshot-throttle.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 import type { WalPins } from "./wal-pins.ts";
 
 /** The peer must answer within this many ticks whether it takes a snapshot. The question is one small message. */
 export const SNAPSHOT_ASK_TICKS = 20;
+/** Unused allowance is saved for at most this long, which bridges a late tick. */
+const BURST_MS = 200;
 
 /**
  * The phases of a transfer, in order:
@@ -42,7 +44,8 @@ export class SnapshotSender {
   readonly #replica: ReplicaView;
   readonly #pins: WalPins;
   readonly #copies: OutgoingCopies;
-  readonly #throttle: SnapshotThrottle = new SnapshotThrottle();
+  /** It counts bytes and not time, so a new rate limit takes effect at once. */
+  readonly #bucket: TokenBucket = new TokenBucket(0);
   /** Returns the position of the flush that had this applied index. */
   readonly #positionAt: (applied: Index) => SnapshotPosition | undefined;
   #phase: Phase = "asking";
@@ -249,10 +252,19 @@ export class SnapshotSender {
     return voters.includes(this.peer) && 1 + working.length <= voters.length / 2 ? 0 : copyBytesPerSecond;
   }
 
+  #isThrottled(): boolean {
+    const bytesPerMs = this.#rateLimit() / 1_000;
+    this.#bucket.capacity = bytesPerMs * BURST_MS;
+    this.#bucket.refill(this.#node.env.monotonicMs(), bytesPerMs);
+    // A rate of 0 means no limit, and leaves no debt for a later limit.
+    if (bytesPerMs === 0) this.#bucket.add(Number.POSITIVE_INFINITY);
+    return this.#bucket.tokens < 0;
+  }
+
   #sendChunks(): void {
     if (this.#phase !== "reading" || this.#isReading) return;
     if (this.#sent - this.#acknowledged >= SNAPSHOT_WINDOW_CHUNKS) return;
-    if (!this.#throttle.allows(this.#rateLimit(), this.#node.env.monotonicMs())) return;
+    if (this.#isThrottled()) return;
     const snapshot = this.snapshot as OpenSnapshot;
     this.#isReading = true;
     snapshot.next((chunk) => {
@@ -265,7 +277,7 @@ export class SnapshotSender {
         return;
       }
       this.#send({ type: "chunk", id: this.#id, sequence: this.#sent, bytes: chunk });
-      this.#throttle.charge(snapshot.bytesBefore(this.#sent + 1) - snapshot.bytesBefore(this.#sent));
+      this.#bucket.take(snapshot.bytesBefore(this.#sent + 1) - snapshot.bytesBefore(this.#sent));
       this.#sent += 1;
       this.#sendChunks();
     });

@@ -1,3 +1,4 @@
+import { TokenBucket } from "../../base/index.ts";
 import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { type CommandStatistics, resultOfError } from "./command-statistics.ts";
 import { redactedIfFailed } from "./redacted-command.ts";
@@ -36,9 +37,9 @@ export class CommandTimer {
   readonly #clockMs: () => number;
   readonly #slow: SlowCommands;
   /** The tokens that are left for reporting slow commands. */
-  #slowTokens: number = SLOW_REPORTS_MAX;
+  readonly #slowTokens: TokenBucket = new TokenBucket(SLOW_REPORTS_MAX);
   /** Large commands have a bucket of their own, so that they are also logged on an overloaded node. */
-  #largeTokens: number = SLOW_REPORTS_MAX;
+  readonly #largeTokens: TokenBucket = new TokenBucket(SLOW_REPORTS_MAX);
   /** The arrival time of all commands until the next iteration ends. It is unset until the first of them arrives. */
   #arrivalUs: number = UNSET;
   /**
@@ -81,9 +82,7 @@ export class CommandTimer {
   }
 
   #reportSlow(command: TimedCommand, durationUs: number): void {
-    if (this.#slowTokens === 0) return;
-    this.#slowTokens -= 1;
-    this.#slow.add(command, durationUs);
+    if (this.#slowTokens.tryTake()) this.#slow.add(command, durationUs);
   }
 
   /** A quick test of whether `checkRequest` has to be called, from the size of the command on the wire. */
@@ -98,18 +97,12 @@ export class CommandTimer {
       (sum, { length }) => sum + length,
       spec.name.length + ARGUMENT_FRAME_BYTES * (args.length + 1),
     );
-    if (this.#slow.isLargeRequest(bytes) && this.#takeLargeToken()) this.#slow.addLargeRequest(command, bytes);
+    if (this.#slow.isLargeRequest(bytes) && this.#largeTokens.tryTake()) this.#slow.addLargeRequest(command, bytes);
   }
 
   /** Adds the command to COMMANDLOG's large replies if its reply, which is `bytes` long, is large. */
   checkReply(command: TimedCommand, bytes: number): void {
-    if (this.#slow.isLargeReply(bytes) && this.#takeLargeToken()) this.#slow.addLargeReply(command, bytes);
-  }
-
-  #takeLargeToken(): boolean {
-    if (this.#largeTokens === 0) return false;
-    this.#largeTokens -= 1;
-    return true;
+    if (this.#slow.isLargeReply(bytes) && this.#largeTokens.tryTake()) this.#slow.addLargeReply(command, bytes);
   }
 
   /** Counts a command that the node handled itself, and reports it if it was slow or large. */
@@ -127,8 +120,8 @@ export class CommandTimer {
   }
 
   onTick(): void {
-    this.#slowTokens = Math.min(SLOW_REPORTS_MAX, this.#slowTokens + SLOW_REPORTS_PER_TICK);
-    this.#largeTokens = Math.min(SLOW_REPORTS_MAX, this.#largeTokens + SLOW_REPORTS_PER_TICK);
+    this.#slowTokens.add(SLOW_REPORTS_PER_TICK);
+    this.#largeTokens.add(SLOW_REPORTS_PER_TICK);
   }
 
   onIterationEnd(): void {

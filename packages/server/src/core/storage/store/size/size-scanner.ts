@@ -1,3 +1,4 @@
+import { TokenBucket } from "../../../base/index.ts";
 import type { Engine, EngineSnapshot, Env, RangeResult } from "../../../env/index.ts";
 import { KEY_HEADER_BYTES, keySlot, prefixStart, type RowCodec, slotlessStart } from "../engine-format.ts";
 import type { MemoryDatabase } from "../memory-database.ts";
@@ -36,8 +37,8 @@ export class SizeScanner {
   readonly #codec: RowCodec;
   readonly #flusher: Flushes;
   readonly #retryAtMs: WeakMap<MemoryDatabase, number> = new WeakMap();
+  readonly #bucket: TokenBucket = new TokenBucket(BURST_MS * BYTES_PER_MS);
   #scan: Scan | undefined;
-  #nextReadMs = 0;
   #isStopped = false;
 
   constructor(env: Env, engine: Engine, codec: RowCodec, flusher: Flushes) {
@@ -83,7 +84,9 @@ export class SizeScanner {
 
   #read(scan: Scan): void {
     const { reader, keyspace, database, size } = scan;
-    if (reader === undefined || this.#env.monotonicMs() < this.#nextReadMs) return;
+    if (reader === undefined) return;
+    this.#bucket.refill(this.#env.monotonicMs(), BYTES_PER_MS);
+    if (this.#bucket.tokens < 0) return;
     scan.reader = undefined;
     reader.next((result) => {
       if (this.#scan !== scan) return;
@@ -105,12 +108,12 @@ export class SizeScanner {
 
   /** Returns false if a row is corrupt. */
   #add(size: DatabaseSize, { rows, corruption }: RangeResult): boolean {
-    this.#nextReadMs = Math.max(this.#nextReadMs, this.#env.monotonicMs() - BURST_MS);
+    this.#bucket.refill(this.#env.monotonicMs(), BYTES_PER_MS);
     for (const [key, value] of rows) {
       const row = this.#codec.readRow(key, value);
       if (row === undefined) return false;
       size.add(keySlot(key), logicalBytesOf(key.length - KEY_HEADER_BYTES, row.payload.length));
-      this.#nextReadMs += (ROW_COST_BYTES + key.length + value.length) / BYTES_PER_MS;
+      this.#bucket.take(ROW_COST_BYTES + key.length + value.length);
     }
     return corruption === undefined;
   }
