@@ -97,7 +97,7 @@ export function opcodesPage(commands) {
   for (const level of [...new Set(commands.map((spec) => spec.level))].sort((a, b) => a - b)) {
     lines.push("", `## Level ${level}`, "");
     const specs = commands.filter((spec) => spec.level === level);
-    for (const kind of [...new Set(specs.map(kindOf))].sort()) {
+    for (const kind of [...new Set(specs.map(kindOf))].sort((a, b) => a.localeCompare(b, "en"))) {
       const items = specs.filter((spec) => kindOf(spec) === kind).map(itemOf);
       lines.push(`- **${kind}:** ${items.join(", ")}`);
     }
