@@ -16,6 +16,7 @@ class Nodes {
   readonly raft = new Cluster(1);
   readonly busy = new Map<number, BusyNodes>();
   readonly blocked = new Set<number>();
+  readonly lastMessages: Replica["lastMessages"] = new Map();
   readonly busyMs: number[] = [];
   readonly #tickMs: number[] = [];
   areNoticesLost = false;
@@ -31,6 +32,7 @@ class Nodes {
       const state = this.raft.get(id);
       const replica = Object.create(state, {
         group: { value: GROUP },
+        lastMessages: { value: this.lastMessages },
         leads: { get: () => state.role === Role.leader },
       });
       const env = { monotonicMs: () => this.nowMs, requestIteration: () => undefined };
@@ -113,4 +115,14 @@ test("a blocked leader whose link goes down is replaced", () => {
   for (const busy of nodes.busy.values()) busy.linkDown(nodeOf(1));
   nodes.pass(3_000);
   expect([2, 3]).toContain(nodes.leaders[1]);
+});
+
+test("a delayed notice does not keep a leader that has since asked for votes", () => {
+  const nodes = new Nodes();
+  const { term } = nodes.raft.get(1);
+  nodes.blocked.add(1);
+  nodes.pass(500);
+  nodes.lastMessages.set(nodeOf(1), { term: term + 1, ageTicks: 0 });
+  nodes.pass(2_500);
+  expect(nodes.leaders.slice(1)).not.toContain(1);
 });

@@ -174,6 +174,8 @@ export class BusyNodes {
     const { raft, map } = this.#deps;
     const from = membersOf(map.current, group).find((member) => member.node === node)?.replica;
     if (from === undefined || stopped !== undefined || (role !== Role.leader && from !== leader)) return;
+    // A partition can delay a notice. A leader that has since asked for votes in a later term has stepped down.
+    if (from === leader && (replica.lastMessages.get(node)?.term ?? term) > term) return;
     coverageProbe("leadership: heartbeats of a busy node substituted");
     replica.leaderSilentTicks = 0;
     raft.step(group, encodeEmptyHeartbeat(from === leader ? "heartbeat" : "response", from, id, term));
