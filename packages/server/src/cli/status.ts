@@ -142,9 +142,18 @@ export function formatStatus(status: ClusterStatus): string {
       `Advice: ${text}`,
       `Read ${manual}, then consider \`${command}\`.`,
     ]),
+    ...describeProduction(status),
     ...(needsUpgradeTo(LEVEL_NEWEST, status) ? ["", UPGRADE_WARNING] : []),
     "",
   ].join("\n");
+}
+
+function describeProduction({ missingForProduction, openAccess }: ClusterStatus): string[] {
+  const missing = missingForProduction.map(({ text, advice }) => `- ${text} ${advice}`);
+  return [
+    ...(missing.length === 0 ? [] : ["", "Missing for production:", ...missing]),
+    ...(openAccess === undefined ? [] : ["", `WARNING: ${openAccess.text}`, openAccess.advice]),
+  ];
 }
 
 function adviceOnUnreachable({ ok, nodes }: ClusterStatus): string[] {

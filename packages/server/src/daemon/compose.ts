@@ -44,6 +44,7 @@ import type { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
 import { RescueWatch } from "./rescue.ts";
+import { SetupWatch } from "./setup-watch.ts";
 import { delayStop } from "./stop-delay.ts";
 import { controlCompression } from "./table-compression.ts";
 import { withTimeout } from "./timeout.ts";
@@ -85,9 +86,11 @@ export const startNode: StartNode = async (config) => {
     const parts = await openParts(config, cleanup);
     const compaction = controlCompression(parts.node, parts.config.levels, parts.store, parts.engine);
     parts.node.components.collector.tlsStatus = () => parts.tls.status();
-    const node = new ComposedNode(parts, cleanup);
+    const setup = new SetupWatch(config, parts.node, parts.tls);
+    const node = new ComposedNode(parts, setup, cleanup);
     const fronts = await openFronts(config, parts.node, parts.tls, parts.memory, parts.env.eventLog, compaction);
     cleanup.add("the client ports", () => fronts.close());
+    parts.node.components.collector.setup = () => setup.status(fronts.access);
     return node;
   } catch (error) {
     await cleanUpFailedStart(cleanup, config.logger);
@@ -351,7 +354,7 @@ class ComposedNode implements RunningNode {
   #isCheckingDisk = false;
 
   /** Starts the node's clock. `cleanup` runs when the node is closed. */
-  constructor(parts: Parts, cleanup: CleanupStack) {
+  constructor(parts: Parts, setup: SetupWatch, cleanup: CleanupStack) {
     this.#parts = parts;
     this.#cleanup = cleanup;
     const { node, peers, env, scheduler } = parts;
@@ -374,6 +377,7 @@ class ComposedNode implements RunningNode {
         checkedMs = env.monotonicMs();
         this.#checkDisk();
         void rescue.poll();
+        void setup.poll();
       }
       checkReady();
     });
@@ -386,6 +390,7 @@ class ComposedNode implements RunningNode {
     });
     scheduler.request();
     this.#checkDisk();
+    void setup.poll();
     node.onMap(() => this.#checkUsers());
     this.#checkUsers();
     cleanup.add("the clock", () => timer.stop());

@@ -1,5 +1,6 @@
 import { type BudgetUse, RateLimitedLog } from "../core/base/index.ts";
 import type { FullCompactionControl } from "../core/env/index.ts";
+import type { Access } from "../core/execution/acl/index.ts";
 import type { Node } from "../core/node/index.ts";
 import { CONNECTIONS_MAX } from "../core/service/admin/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
@@ -28,6 +29,8 @@ import { VERSION } from "./version.ts";
 
 /** The servers of a node that clients and operators connect to: RESP, gRPC and HTTP. */
 export interface Fronts {
+  /** The users that all ports enforce. */
+  readonly access: Access;
   close(): Promise<void>;
 }
 
@@ -146,5 +149,5 @@ export async function openFronts(
     await close();
     throw error;
   }
-  return { close };
+  return { access, close };
 }

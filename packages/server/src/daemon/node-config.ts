@@ -93,6 +93,8 @@ export interface NodeConfig extends GivenSettings {
   readonly listenHost: string;
   /** The bootstrap plan. Its addresses date from the first start, and are used only if no newer ones are known. */
   readonly plan: ClusterMap;
+  /** The path of the cluster file, if this node could bootstrap from it and an operator maintains it. */
+  readonly operatorClusterFile?: string | undefined;
   /** The peer addresses at which other nodes may be found, as `host:port` or `[host]:port`. */
   readonly seeds: readonly string[];
   /** Set if the directory is new. The node then sends join requests before it opens its storage. */

@@ -31,12 +31,13 @@ import { type CopySummary, summarizeCopies } from "./copy-summary.ts";
 import { summarizeIndexes } from "./index-summary.ts";
 import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
+import { type ProductionSummary, summarizeProduction } from "./production.ts";
 import { type ReplicationSummary, summarizeReplication } from "./replication-summary.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
 import { type LossSummary, summarizeSurvival, votersByGroup } from "./survival.ts";
 
 /** The state of a cluster, as `sherd status` shows it. */
-export interface ClusterStatus {
+export interface ClusterStatus extends ProductionSummary {
   /** True if a node replied as the leader for every group. */
   readonly ok: boolean;
   readonly clusterId: string;
@@ -268,6 +269,7 @@ export function summarize(
     network: summarizeNetwork(map, replies),
     survival: summarizeSurvival(map, replies),
     ...summarizeSizing(map, replies),
+    ...summarizeProduction(map, replies),
   };
 }
 

@@ -43,6 +43,7 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
           ))}
         </div>
       </section>
+      <MissingForProduction cluster={cluster} />
       {cluster.advice.map(({ text, command, manual }) => (
         <Card title="Advice">
           <p>
@@ -60,6 +61,22 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
         <Charts series={history.value} cluster={cluster} />
       )}
     </>
+  );
+}
+
+function MissingForProduction({ cluster: { missingForProduction } }: { readonly cluster: ClusterView }) {
+  if (missingForProduction.length === 0) return null;
+  return (
+    <Card title="Missing for production">
+      {missingForProduction.map(({ text, advice }) => (
+        <p>
+          <Prose text={text} />{" "}
+          <span class="muted">
+            <Prose text={advice} />
+          </span>
+        </p>
+      ))}
+    </Card>
   );
 }
 

@@ -82,6 +82,14 @@ const replySchema = z.looseObject({
     .optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   restorableToMs: integer.optional(),
+  setup: z
+    .looseObject({
+      isOpen: z.boolean(),
+      withoutPassword: z.array(z.string()),
+      ownSettings: z.array(z.string()),
+      backupAgeMs: z.number().optional(),
+    })
+    .optional(),
   standby: z.object({ lagMs: integer, isLoading: z.boolean() }).optional(),
   dataSize: z
     .looseObject({ bytes: integer, isComplete: z.boolean(), maxBytes: integer, policy: z.string() })

@@ -95,6 +95,7 @@ export { describeGroups, listed } from "./status/names.ts";
 export { type LevelsStatus, type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { type CoordinationReason, newPathCounts, type OrderCounts, type StallReason } from "./status/path-counts.ts";
 export { ServingMonitor } from "./status/serving-monitor.ts";
+export type { SetupStatus } from "./status/setup.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";
 export { UniqueNumbers } from "./unique-numbers.ts";

@@ -32,6 +32,8 @@ export interface Certificate {
   /** The options for creating a server or replacing its secure context. */
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
+  /** The certificate itself, without its chain. */
+  readonly leaf: X509Certificate;
   /** The subject or, if that is empty, the alternative names. */
   readonly subject: string;
   /** SHA-256 of the certificate, as `openssl x509 -fingerprint -sha256` prints it. */
@@ -86,6 +88,7 @@ export async function readCertificate(files: TlsFiles, use: CertificateUse, nowM
   return {
     options,
     context,
+    leaf: leaf.x509,
     subject: subjectOf(leaf),
     fingerprint: leaf.x509.fingerprint256,
     expiry: { subject: subjectOf(limit), file: limit.file, notAfterMs: notAfterMsOf(limit) },

@@ -18,6 +18,7 @@ export { type Certificate, type CertificateUse, readCertificate, type TlsFiles }
 export { dialTls } from "./dial.ts";
 export { clientFlaw } from "./flaws.ts";
 export { HandshakeQueue } from "./handshake-queue.ts";
+export { isValidForHost } from "./host.ts";
 export { type CertificateFacts, TlsIdentity, type TlsIdentityOptions, type TlsLog } from "./identity.ts";
 export {
   TLS_CHECK_MS,

@@ -25,6 +25,7 @@ export {
   DEFAULT_USER_RULES,
   describeUser,
   hasPasswords,
+  needsNoPassword,
   parseUser,
   rulesWithoutPasswords,
   ruleWarnings,

@@ -209,5 +209,8 @@ export function hasPasswords(list: readonly StoredUser[], configured: readonly S
   const hasDefault = list.some(({ name }) => name === DEFAULT_USER);
   return [...list, ...(hasDefault ? [] : [{ name: DEFAULT_USER, rules: DEFAULT_USER_RULES }])]
     .map((stored) => enforcedUser(stored, configured))
-    .every((user) => !user.enabled || !user.nopass || user.commands.size === 0);
+    .every((user) => !needsNoPassword(user));
 }
+
+/** True if a client that names this user can run commands without a password. */
+export const needsNoPassword = ({ enabled, nopass, commands }: User): boolean => enabled && nopass && commands.size > 0;

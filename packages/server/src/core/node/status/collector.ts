@@ -123,6 +123,8 @@ export class StatusCollector {
   /** These two are set by the daemon, which opens the RESP port. */
   respPortMode: () => StatusModel["respPortMode"] = () => undefined;
   reportedRole: StatusModel["reportedRole"];
+  /** Set by the daemon, which knows the node's settings and files. */
+  setup: NonNullable<StatusModel["setup"]> = () => undefined;
   readonly pathCounts: PathCounts = newPathCounts();
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly serving: ServingMonitor;
@@ -183,7 +185,8 @@ export class StatusCollector {
     const notServing = this.serving.reasonsAmong(problems);
     const respPortMode = observed.mapIsCurrent ? this.respPortMode() : undefined;
     const ready = !problems.some(({ unready }) => unready);
-    return { ...observed, ...tls, respPortMode, reportedRole: this.reportedRole, problems, notServing, ready };
+    const { reportedRole, setup } = this;
+    return { ...observed, ...tls, respPortMode, reportedRole, setup, problems, notServing, ready };
   }
 
   #observe(): NodeObservations {

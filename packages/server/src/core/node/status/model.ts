@@ -27,6 +27,7 @@ import type { CertificateStatus } from "./certificates.ts";
 import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
 import type { PeerStatus } from "./link-graph.ts";
 import type { PathCounts } from "./path-counts.ts";
+import type { SetupStatus } from "./setup.ts";
 
 /**
  * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.
@@ -48,6 +49,8 @@ export interface StatusModel extends NodeObservations {
   readonly certificates?: readonly CertificateStatus[];
   readonly respPortMode?: RespPortMode | undefined;
   readonly reportedRole?: "all" | "elected" | undefined;
+  /** This visits every user. */
+  readonly setup?: () => SetupStatus | undefined;
 }
 
 export type NotServingReason = Problem["kind"] | "cut-off";

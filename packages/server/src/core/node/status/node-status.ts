@@ -12,6 +12,7 @@ import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { CertificateStatus } from "./certificates.ts";
 import type { PeerStatus } from "./link-graph.ts";
 import type { GroupStatus, IndexReport, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
+import type { SetupStatus } from "./setup.ts";
 
 /**
  * The public, serializable form of the status model. `/status` and embedded nodes return it, and `sherd status` reads
@@ -49,6 +50,8 @@ export interface NodeStatus {
   readonly respPortMode?: RespPortMode;
   /** The node's setting of this name. It is missing before 0.7.0. */
   readonly reportedRole?: StatusModel["reportedRole"];
+  /** It is missing until the node has the current users, and in 0.9.0 and older. */
+  readonly setup?: SetupStatus;
 }
 
 /** `NodeLevels` under the public names of its fields. */
@@ -65,6 +68,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
   const { mismatches } = comparisonOf(model.map);
   const { certificates = [] } = model;
   const indexes = model.indexes();
+  const setup = model.setup?.();
   return {
     id: model.id,
     name: model.name,
@@ -82,6 +86,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
     ...(model.respPortMode !== undefined && { respPortMode: model.respPortMode }),
     ...(model.reportedRole !== undefined && { reportedRole: model.reportedRole }),
+    ...(setup !== undefined && { setup: { ...setup, backupAgeMs: model.lastBackupAgeMs } }),
     ...(indexes.length > 0 && { indexes }),
     ...(certificates.length > 0 && { certificates }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
