@@ -26,7 +26,7 @@ const NEGATIVE_RESULTS = {
   "cluster rebalance": NOT_MOVED,
   "cluster recover": "you do not confirm, or a node is neither reachable nor named in `--lost`",
   "cluster resume": "the shard does not serve again",
-  backup: "the backup is incomplete, or a check of `--verify` fails",
+  backup: "the backup is incomplete, unreadable ones exceed `--keep`, or a check of `--verify` fails",
   restore: "a key differs or was left out, or there is nothing to restore",
   import: NOT_STORED,
   copy: `${NOT_STORED}, or if a comparison finds a difference`,

@@ -37,18 +37,24 @@ export async function backUpDated(directory: string, options: DatedOptions): Pro
   const { report, isComplete, ...file } = await withStore(options, true, (store) =>
     backUp(store, directory, options, monitor),
   );
-  return reporter.finish(isComplete, {
+  const unreadable = rotations.flatMap((rotation) => rotation.unreadable ?? []);
+  return reporter.finish(isComplete && unreadable.length === 0, {
     ...file,
     ...reportFields(report),
     removed: rotations.flatMap(({ removed }) => removed),
     ignored: rotations.flatMap(({ ignored }) => ignored),
     keptAfterCollapse: rotations.flatMap(({ collapse }) => collapse?.kept ?? []),
+    unreadable,
   });
 }
 
-function printRotation({ removed, ignored, collapse }: backups.Rotation): void {
+function printRotation({ removed, ignored, collapse, unreadable }: backups.Rotation): void {
   for (const reason of ignored) print(`neither counted nor removed: ${reason}`);
   for (const old of removed) print(`removed ${basename(old)}`);
+  if (unreadable !== undefined)
+    process.stderr.write(
+      `error: The new backup is complete, but more backups remain than --keep allows, because ${unreadable.length} of the older ones cannot be read. Make them readable, or remove those that you no longer need. If a lifecycle rule moves backups to Glacier, choose the class Glacier Instant Retrieval, or leave out --keep.\n`,
+    );
   if (collapse === undefined) return;
   for (const old of collapse.kept) print(`kept ${basename(old)}`);
   process.stderr.write(

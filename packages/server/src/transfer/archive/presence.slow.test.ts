@@ -6,6 +6,16 @@ import { memoryStore } from "./testing/fakes.ts";
 import { newBaseId, Timeline } from "./timeline.ts";
 
 const [FIRST, LAST] = [1_500, 21_500];
+const GROUPS = [{ group: groupId(1), index: index(1), term: term(1), bytes: 0, checksum: 0 }];
+const BASE = {
+  id: newBaseId(FIRST),
+  groups: GROUPS,
+  fromMs: 0,
+  firstSegment: FIRST,
+  previousId: "",
+  lastSegment: FIRST,
+  logBytes: 0,
+};
 
 test.each([
   ["the oldest segment", FIRST, 1, 1],
@@ -20,20 +30,10 @@ test.each([
     memoryStore(objects, (call) => (listings += Number(call !== "get"))),
     1,
   );
-  const groups = [{ group: groupId(1), index: index(1), term: term(1), bytes: 0, checksum: 0 }];
-  const base = {
-    id: newBaseId(FIRST),
-    groups,
-    fromMs: 0,
-    firstSegment: FIRST,
-    previousId: "",
-    lastSegment: FIRST,
-    logBytes: 0,
-  };
-  const bytes = await encodeObject(base);
-  objects.set(timeline.manifestName(base.id), bytes).set(timeline.rowsName(base.id, groupId(1)), bytes);
+  const bytes = await encodeObject(BASE);
+  objects.set(timeline.manifestName(BASE.id), bytes).set(timeline.rowsName(BASE.id, groupId(1)), bytes);
   for (let number = FIRST; number <= LAST; number += 1) objects.set(timeline.segmentName(number), bytes);
-  const check = new PresenceCheck(timeline, base);
+  const check = new PresenceCheck(timeline, BASE);
   const run = () => check.run(LAST, new AbortController().signal).catch(asDamage);
   expect(await run()).toBeUndefined();
 
@@ -42,4 +42,18 @@ test.each([
   for (let done = 1; done < runs; done += 1) await run();
   expect(await run()).toMatchObject({ detail: `${timeline.segmentName(from)} is missing or empty.` });
   expect(listings).toBeLessThanOrEqual(12 * runs);
+});
+
+test("a base in Glacier counts as lost", async () => {
+  const objects = new Map<string, Uint8Array>();
+  const store = memoryStore(objects);
+  const list: typeof store.list = async function* (folder) {
+    for await (const info of store.list(folder)) yield { ...info, unreadableClass: "GLACIER" };
+  };
+  const timeline = new Timeline({ ...store, list }, 1);
+  const bytes = await encodeObject(BASE);
+  const rows = timeline.rowsName(BASE.id, groupId(1));
+  objects.set(timeline.manifestName(BASE.id), bytes).set(rows, bytes).set(timeline.segmentName(FIRST), bytes);
+  const loss = await new PresenceCheck(timeline, BASE).run(FIRST, new AbortController().signal).catch(asDamage);
+  expect(loss).toMatchObject({ detail: expect.stringContaining(`${rows} is in the storage class GLACIER`) });
 });

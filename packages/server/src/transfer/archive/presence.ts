@@ -53,7 +53,14 @@ export class PresenceCheck {
   async #mustExist(names: readonly string[]): Promise<void> {
     const { objects } = this.#timeline;
     const missing = new Set(names);
-    for await (const { name, bytes } of objects.list(folderOf(names[0] ?? ""))) if (bytes > 0) missing.delete(name);
+    for await (const { name, bytes, unreadableClass } of objects.list(folderOf(names[0] ?? ""))) {
+      if (unreadableClass !== undefined && missing.has(name))
+        throw damaged(
+          objects.locationOf(name),
+          `is in the storage class ${unreadableClass}, which a restore cannot read`,
+        );
+      if (bytes > 0) missing.delete(name);
+    }
     const [name] = missing;
     if (name !== undefined) throw damaged(objects.locationOf(name), "is missing or empty");
   }

@@ -84,6 +84,7 @@ test("a corrupt or foreign file displaces no backup, and is not removed", async 
   expect(await removeOldBackups(directory, { path: await backUp(9), keys: 1 }, 2)).toEqual({
     removed: [oldest],
     ignored: reasons.map((reason) => expect.stringContaining(reason) as string),
+    unreadable: [notFile],
   });
   expect(await backupsIn(directory)).toHaveLength(8);
   expect(await verifyBackup(good)).toMatchObject({ keys: 1 });

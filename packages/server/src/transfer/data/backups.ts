@@ -148,6 +148,15 @@ export interface Rotation {
   readonly ignored: string[];
   /** Set if backups were due for removal, but stay because the key count has collapsed. */
   collapse?: { readonly evidence: string; readonly kept: readonly string[] };
+  /** Set if more backups stay than the limit allows, because these cannot be read. */
+  unreadable?: readonly string[];
+}
+
+interface NotCounted {
+  /** A sentence that begins with the file's path. */
+  readonly reason: string;
+  /** The file may be intact, but access to it has failed, so its cluster and its keys are unknown. */
+  readonly isUnreadable?: boolean;
 }
 
 /**
@@ -159,20 +168,23 @@ export async function removeOldBackups(directory: string, backup: NewBackup, kee
   const newest = backup.path;
   const due: string[] = [];
   const ignored: string[] = [];
+  const unreadable: string[] = [];
   const others = (await backupsIn(directory)).filter((path) => path !== newest);
   if (others.length < keep) return { removed: [], ignored };
   const cluster = await clusterOfExport(newest);
   let kept = 1;
   for (const path of others.reverse()) {
-    const reason =
+    const why: NotCounted | undefined =
       path > newest
-        ? `${path}: it is dated later than the new backup.`
+        ? { reason: `${path}: it is dated later than the new backup.` }
         : await whyNotCounted(path, cluster, kept < keep);
-    if (reason !== undefined) ignored.push(reason);
+    if (why?.isUnreadable === true) unreadable.push(path);
+    if (why !== undefined) ignored.push(why.reason);
     else if (kept < keep) kept += 1;
     else due.push(path);
   }
-  return removeUntilCollapse(directory, due, backup, ignored);
+  const rotation = await removeUntilCollapse(directory, due, backup, ignored);
+  return kept + unreadable.length > keep ? { ...rotation, unreadable } : rotation;
 }
 
 /**
@@ -219,15 +231,17 @@ async function whyNotCounted(
   path: string,
   cluster: string | undefined,
   isToStay: boolean,
-): Promise<string | undefined> {
+): Promise<NotCounted | undefined> {
   try {
-    if (BACKUP.test(basename(path)) && !(await exists(path + CHECKSUM))) return lacksChecksum(path).detail;
-    if ((await clusterOfExport(path)) !== cluster) return `${path}: it is a backup of another cluster.`;
-    if (isToStay && !(await checkChecksum(path))) return lacksChecksum(path).detail;
+    if (BACKUP.test(basename(path)) && !(await exists(path + CHECKSUM))) throw lacksChecksum(path);
+    if ((await clusterOfExport(path)) !== cluster) return { reason: `${path}: it is a backup of another cluster.` };
+    if (isToStay && !(await checkChecksum(path))) throw lacksChecksum(path);
     return undefined;
   } catch (error) {
-    if (error instanceof SherdError) return error.detail;
-    throw error;
+    if (!(error instanceof SherdError)) throw error;
+    // Another run may have removed the file since it was listed.
+    const isGone = error.code === "SHERD_OBJECT_MISSING" || (error.cause as NodeJS.ErrnoException)?.code === "ENOENT";
+    return { reason: error.detail, isUnreadable: !isGone && !CORRUPTION.includes(error.code) };
   }
 }
 
@@ -276,9 +290,9 @@ export async function removeIncomplete(directory: string, backup: NewBackup): Pr
       const isVerified = await exists(path.slice(0, -UNVERIFIED.length) + CHECKSUM);
       if (isVerified || backup.path.endsWith(INCOMPLETE)) continue;
     }
-    const reason = await whyNotCounted(path, await clusterOfExport(backup.path), false);
-    if (reason === undefined) due.unshift(path);
-    else ignored.push(reason);
+    const why = await whyNotCounted(path, await clusterOfExport(backup.path), false);
+    if (why === undefined) due.unshift(path);
+    else ignored.push(why.reason);
   }
   return removeUntilCollapse(directory, due, backup, ignored);
 }

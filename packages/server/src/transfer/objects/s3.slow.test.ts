@@ -93,6 +93,17 @@ test.for([
   await expect(store.get("k")).rejects.toThrow(`SHERD_STORAGE_REFUSED: s3://bucket/p/k: No (${code}, HTTP ${status}).`);
 });
 
+test("a listing says which objects cannot be read in their storage class", async () => {
+  const classes = ["DEEP_ARCHIVE", "GLACIER", "GLACIER_IR", "STANDARD"];
+  const entries = classes.map(
+    (name) => `<Contents><Key>p/${name}</Key><StorageClass>${name}</StorageClass></Contents>`,
+  );
+  const { store } = await serve([ok(`<ListBucketResult><Name>bucket</Name>${entries.join("")}</ListBucketResult>`)]);
+  const found = [];
+  for await (const { unreadableClass } of store.list("")) found.push(unreadableClass);
+  expect(found).toEqual(["DEEP_ARCHIVE", "GLACIER", undefined, undefined]);
+});
+
 test("a store without conditional writes is refused before the object is written", async () => {
   for (const reply of [ok(), fail(501, "NotImplemented")]) {
     const { store, requests } = await serve([reply]);

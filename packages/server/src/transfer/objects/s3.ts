@@ -17,6 +17,8 @@ const FIRST_RANGE_BYTES = 1024 * 1024;
 const REMOVALS_AT_ONCE = 16;
 /** The object with which the store's support for conditional writes is checked. Listings leave it out. */
 const WRITE_CHECK = ".sherd-write-check";
+/** Amazon takes minutes or hours to make an object of these storage classes readable, and only on request. */
+const UNREADABLE_CLASSES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 
 interface Download {
   readonly pieces: readonly Uint8Array[];
@@ -100,14 +102,15 @@ export class S3Store implements ObjectStore {
   async *list(folder: string, after?: string): AsyncGenerator<ObjectInfo> {
     let previous = Buffer.from(after ?? "");
     for await (const page of this.#pages(folder, after)) {
-      for (const { Key = "", Size = 0, LastModified } of page.Contents ?? []) {
+      for (const { Key = "", Size = 0, LastModified, StorageClass = "" } of page.Contents ?? []) {
         const name = Key.slice(this.#prefix.length);
         // Some programs represent a folder by an empty object.
         if (name === "" || name.endsWith("/") || name === WRITE_CHECK) continue;
         const current = Buffer.from(name);
         if (current.compare(previous) <= 0) throw this.#unsuitable("does not list objects in ascending order");
         previous = current;
-        yield { name, bytes: Size, modifiedMs: LastModified?.getTime() ?? Date.now() };
+        const info = { name, bytes: Size, modifiedMs: LastModified?.getTime() ?? Date.now() };
+        yield UNREADABLE_CLASSES.has(StorageClass) ? { ...info, unreadableClass: StorageClass } : info;
       }
     }
   }

@@ -2,6 +2,8 @@ export interface ObjectInfo {
   readonly name: string;
   readonly bytes: number;
   readonly modifiedMs: number;
+  /** The object's storage class, if that does not allow reading it now, as in Glacier. */
+  readonly unreadableClass?: string;
 }
 
 /**
