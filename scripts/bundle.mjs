@@ -23,8 +23,8 @@ const ENTRIES = [
   "platform/leveldb/thread",
   "platform/leveldb/disk-worker-thread",
 ];
-/** Native modules that `ws` uses if they are installed. */
-const OPTIONAL = ["bufferutil", "utf-8-validate"];
+/** Native modules that `ws` and the agents for HTTP proxies use if they are installed. */
+const OPTIONAL = ["bufferutil", "utf-8-validate", "kerberos"];
 
 const { RECORD, folder, sources } = createRequire(import.meta.url)("../packages/server/bin/build.cjs");
 

@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { S3Client } from "@aws-sdk/client-s3";
 import { SherdError } from "../../core/base/index.ts";
+import { HttpProxies } from "./http-proxy.ts";
 import { ReloadingCredentials } from "./s3-credentials.ts";
 import { encryptionOf, type S3Encryption } from "./s3-encryption.ts";
 
@@ -97,6 +98,7 @@ export class S3Requests {
   readonly encryption: S3Encryption;
   readonly #client: S3Client;
   readonly #credentials: ReloadingCredentials;
+  readonly #proxies: HttpProxies;
   readonly #timeouts: S3Timeouts;
   readonly #closing = new AbortController();
   #hasSucceeded = false;
@@ -104,11 +106,13 @@ export class S3Requests {
   private constructor(
     client: S3Client,
     credentials: ReloadingCredentials,
+    proxies: HttpProxies,
     timeouts: S3Timeouts,
     encryption: S3Encryption,
   ) {
     this.encryption = encryption;
     this.#credentials = credentials;
+    this.#proxies = proxies;
     this.#client = client;
     this.#timeouts = timeouts;
     setMaxListeners(0, this.#closing.signal);
@@ -117,6 +121,7 @@ export class S3Requests {
   /** The SDK finds the endpoint, the region and the credentials in the environment and in the AWS profile. */
   static async open(timeouts: S3Timeouts = TIMEOUTS): Promise<S3Requests> {
     const encryption = encryptionOf(process.env);
+    const proxies = new HttpProxies(process.env, timeouts.idleMs);
     // The warning is about later versions of the SDK, and not about the one in the bundle.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] = "true";
     // The AWS command line reads the second variable too, but the SDK does not.
@@ -131,6 +136,10 @@ export class S3Requests {
     const client = new S3Client({
       region,
       credentialDefaultProvider: credentials.newProvider,
+      // The SDK also uses it to assume a role, but asks the metadata services of instances and containers directly.
+      requestHandler: proxies.agents,
+      // http-proxy-agent garbles a request with an Expect header. With our agents, the SDK would not wait for its reply.
+      ...(proxies.agents.httpAgent && { expectContinueHeader: false }),
       followRegionRedirects: true,
       maxAttempts: 1,
       // Several other stores reject the SDK's default checksums. Uploads carry Content-MD5 instead.
@@ -143,7 +152,7 @@ export class S3Requests {
           context,
         ),
     });
-    return new S3Requests(client, credentials, timeouts, encryption);
+    return new S3Requests(client, credentials, proxies, timeouts, encryption);
   }
 
   /** `request` must be safe to repeat. `extraMs` extends the timeout of a request whose progress cannot be seen. */
@@ -169,6 +178,7 @@ export class S3Requests {
   close(): void {
     this.#closing.abort();
     this.#client.destroy();
+    this.#proxies.close();
   }
 
   async #attempt<T>(request: (client: S3Client, attempt: Attempt) => Promise<T>, timeoutMs: number): Promise<T> {
@@ -205,7 +215,8 @@ export class S3Requests {
       // Credentials that have worked before could not be renewed.
       (this.#hasSucceeded && isAboutCredentials(cause));
     const message = (cause.message || (cause.code ?? cause.name)).replace(/\.?(\n.*)?$/s, "");
-    const detail = `${urlOf(at)}: ${message}${status === undefined ? "" : ` (${cause.name}, HTTP ${status})`}.`;
+    const route = this.#proxies.latest === undefined ? "" : `, through the HTTP proxy ${this.#proxies.latest}`;
+    const detail = `${urlOf(at)}${route}: ${message}${status === undefined ? "" : ` (${cause.name}, HTTP ${status})`}.`;
     const options = { cause, advice: isAboutCredentials(cause) ? CREDENTIALS_ADVICE : undefined };
     return new SherdError(isTemporary ? "SHERD_STORAGE_UNAVAILABLE" : "SHERD_STORAGE_REFUSED", detail, options);
   }
