@@ -178,11 +178,17 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
     savedMap,
     savedUsers,
   });
-  if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
+  if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => recordBootstrap(config, disk));
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft, node }, tls);
   recordStart(env.eventLog, config.name, config.bootCounter);
   cleanup.add("the event of the stop", () => recordStop(env.eventLog, config.name));
   return { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };
+}
+
+/** The permit goes first, so that no crash leaves it beside data. */
+function recordBootstrap({ joinState }: NodeConfig, disk: Disk): void {
+  joinState?.removePermit();
+  disk.writeFile(BOOTSTRAPPED, new Uint8Array(0));
 }
 
 function openEventLog(env: Env, dataDirectory: string, cleanup: CleanupStack): EventLog {

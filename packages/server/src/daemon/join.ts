@@ -13,7 +13,7 @@ const REFUSALS_MIN = 2;
 /** The number of rounds after which a node that cannot bootstrap reports that it reached no member of the cluster. */
 const ATTEMPTS_MAX = 30;
 const BEGUN_ADVICE =
-  "If any node still has its data, start it and check the addresses. If all data is lost, create a new cluster file with `sherd plan`, empty the data directories, and restore a backup (docs/guide/backup.md, After the loss of all nodes).";
+  "If any node still has its data, start it and check the addresses. If the cluster comes from `sherd init` and has never run, run `install --new-cluster` on each of its hosts. If all data is lost, create a new cluster file with `sherd plan`, empty the data directories, and restore a backup (docs/guide/backup.md, After the loss of all nodes).";
 
 /**
  * Decides whether a node with a new directory joins or bootstraps, and returns its final configuration.
@@ -33,6 +33,8 @@ export async function joinOrBootstrap(
   if (joinState === undefined || (alone && joinState.begun === undefined)) return config;
   for (let attempts = 1, refusals = 0; ; attempts += 1) {
     const { verdicts, otherPlan } = await askWithAnyPlan(joinState, (state) => ask(config, state, env, network));
+    // Only a cluster that exists gives these replies.
+    if (verdicts.some(({ kind }) => kind === "in" || kind === "no")) joinState.removePermit();
     const admitted = verdicts.find(({ kind }) => kind === "in");
     if (admitted !== undefined) return { ...config, ...joinState.recordAdmission(admitted.cluster) };
     const refusal = verdicts.find(({ kind }) => kind === "no");

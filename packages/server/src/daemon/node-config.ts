@@ -68,6 +68,8 @@ export interface JoinState {
   readonly begun: string | undefined;
   /** Called when the node needs an operator's action to join. Returns true to keep waiting, or false to fail. */
   readonly onOperatorNeeded: (why: string) => boolean;
+  /** Durably removes the node's bootstrap permit, if it has one. It is called once the cluster is known to exist. */
+  readonly removePermit: () => void;
   /** Durably records that the node was admitted as a new member. */
   readonly recordAdmission: (cluster: ClusterId) => Pick<NodeConfig, "nodeId" | "clusterId" | "plan">;
 }

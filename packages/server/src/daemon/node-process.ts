@@ -16,6 +16,7 @@ import {
 } from "../planning/cluster-file.ts";
 import { PRESET_IGNORED } from "../planning/preset.ts";
 import { threadPoolWarning } from "../platform/thread-pool.ts";
+import { removeBootstrapPermit } from "./bootstrap-permit.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { defaultBudgetOnMachine } from "./default-budget.ts";
 import { bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
@@ -150,6 +151,7 @@ async function run(
   });
   const lifecycle = new NodeLifecycle(options, log, directory, host);
   lifecycle.listen();
+  if (!directory.isNew) removeBootstrapPermit(options.data, file);
   directory.writeRunFile({ addresses, startedAtMs });
   const { identity } = directory;
   log.process.info({ boot: identity.bootCounter, addresses, pid: process.pid }, "starting");
@@ -235,6 +237,7 @@ function joinState(
       if (patient) lifecycle.reportWaiting(why);
       return patient;
     },
+    removePermit: () => removeBootstrapPermit(options.data, file),
     recordAdmission: (cluster) => {
       const { node, plan } = recordAdmission(cluster);
       return { nodeId: node, clusterId: plan.clusterId, plan };
