@@ -224,7 +224,20 @@ const outer = {
   terminal: ["core"],
   remote: ["core", "platform"],
   transfer: ["core", "platform", "daemon", "terminal", "remote"],
-  cli: ["core", "platform", "front", "planning", "advice", "status", "daemon", "terminal", "remote", "transfer"],
+  setup: ["core", "platform", "planning", "daemon"],
+  cli: [
+    "setup",
+    "core",
+    "platform",
+    "front",
+    "planning",
+    "advice",
+    "status",
+    "daemon",
+    "terminal",
+    "remote",
+    "transfer",
+  ],
 };
 
 function* sources(folder) {

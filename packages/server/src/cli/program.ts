@@ -18,6 +18,7 @@ const HELP = "Get help:";
 const TASKS: Readonly<Record<string, readonly Subcommand[]>> = {
   "Run nodes:": [
     { name: "start", summary: "start a whole cluster on this host", load: () => import("./start.ts") },
+    { name: "init", summary: "prepare a production cluster on several hosts", load: () => import("./init.ts") },
     { name: "plan", summary: "print a cluster file for several hosts", load: () => import("./plan.ts") },
     { name: "node", summary: "run one node", load: () => import("./node.ts") },
     { name: "machine", summary: "run the host agent, or control its nodes", load: () => import("./machine.ts") },

@@ -2,6 +2,9 @@
 
 export const URL_VARIABLE = "SHERD_URL";
 
+/** The location of the continuous backup. Only units and shells read it, and pass it to a command. */
+export const ARCHIVE_VARIABLE = "SHERD_ARCHIVE";
+
 /** The further variables of `sherd proxy`, which may hold passwords. */
 export const PROXY_VARIABLES = { standbyUrl: "SHERD_STANDBY_URL", httpPassword: "SHERD_HTTP_PASSWORD" } as const;
 

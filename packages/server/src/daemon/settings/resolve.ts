@@ -2,7 +2,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { placeholderWarningOf } from "../../platform/placeholders.ts";
 import { userPath } from "../../platform/user-path.ts";
-import { ACCESS_VARIABLES, PROXY_VARIABLES, URL_VARIABLE } from "../client-variables.ts";
+import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, PROXY_VARIABLES, URL_VARIABLE } from "../client-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";
 import { nearest } from "./nearest.ts";
 import { adviceForRedisName } from "./redis-names.ts";
@@ -51,6 +51,7 @@ export const MACHINES_VARIABLE = "SHERD_MACHINES";
 const CLIENT_VARIABLES: readonly string[] = [
   MACHINES_VARIABLE,
   URL_VARIABLE,
+  ARCHIVE_VARIABLE,
   ...Object.values(PROXY_VARIABLES),
   ...Object.values(ACCESS_VARIABLES).flatMap((variables) => Object.values(variables)),
 ];

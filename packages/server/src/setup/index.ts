@@ -1,0 +1,15 @@
+/**
+ * setup: the folders that `sherd init` writes, one for each host, one for each client, and one for the operator.
+ *
+ * Invariants
+ * - The operator's folder appears whole or not at all, and all other folders can be derived from it. So an interrupted
+ *   operation can be repeated.
+ * - A key or a password is never replaced. A renewed certificate therefore always matches its key.
+ * - Only the owner can read any file or folder, whatever the umask.
+ *
+ * It connects to nothing, and changes no host. The script `deploy/init/install` installs a folder.
+ */
+export { parseBackupLocation } from "./backup-location.ts";
+export { shellWord } from "./env-file.ts";
+export { parseHosts } from "./hosts.ts";
+export { addClient, addHost, type Context, createSetup, type Outcome, renewSetup } from "./operations.ts";

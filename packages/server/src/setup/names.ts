@@ -1,0 +1,27 @@
+/** The names of hosts and clients, which share one directory. */
+import { SherdError } from "../core/base/index.ts";
+import { describeIssues, nameSchema } from "../planning/cluster-file.ts";
+
+export const OPERATOR = "operator";
+export const FIRST_CLIENT = "app";
+export const BACKUP_USER = "backup";
+export const PROXY_USER = "proxy";
+
+/** A client's name is also that of its ACL user. `sherd acl rescue` creates the user `rescue`. */
+export const RESERVED_USERS: readonly string[] = [OPERATOR, BACKUP_USER, PROXY_USER, "default", "rescue"];
+
+export const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INVALID", detail);
+
+/** Throws SHERD_CONFIG_INVALID unless a new folder can have this name, also where file names ignore case. */
+export function checkNewName(name: string, taken: readonly string[], option: string): void {
+  const { error } = nameSchema.safeParse(name);
+  if (error !== undefined) {
+    throw invalid(
+      `${option}: ${JSON.stringify(name)} is no valid name. Use ${describeIssues(error)}, and begin with a letter or digit.`,
+    );
+  }
+  const clash = taken.find((other) => other.toLowerCase() === name.toLowerCase());
+  if (clash === undefined) return;
+  const how = clash === name ? "is taken" : `differs only in case from ${clash}`;
+  throw invalid(`${option}: the name ${name} ${how}. Choose another one.`);
+}

@@ -1,0 +1,145 @@
+/** What `sherd init` can do. Each operation validates its input before it writes, and throws SherdError. */
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { SherdError } from "../core/base/index.ts";
+import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
+import { checkClusterFile } from "../planning/cluster-file.ts";
+import { layOutNodes, type NamedHost, withAssignment } from "../planning/host-layout.ts";
+import { defaultShards } from "../planning/preset.ts";
+import { belongsToVolume } from "../platform/disk/index.ts";
+import type { BackupLocation } from "./backup-location.ts";
+import { CERTIFICATE_MS } from "./certificates.ts";
+import { writeFolders } from "./folders.ts";
+import { checkHosts, isLoopbackHost } from "./hosts.ts";
+import { checkNewName, FIRST_CLIENT, invalid, OPERATOR, RESERVED_USERS } from "./names.ts";
+import {
+  authorityOf,
+  CLIENTS_MAX,
+  createRecord,
+  hasRecord,
+  operatorPath,
+  readRecord,
+  recordClient,
+  recordCluster,
+  type Setup,
+  UNFINISHED_PREFIX,
+} from "./operator-record.ts";
+import { privateFolder, replaceFile } from "./private-files.ts";
+
+export interface Context {
+  /** An absolute path. */
+  readonly directory: string;
+  readonly nowMs: number;
+  readonly warn: (warning: string) => void;
+}
+
+export interface Outcome {
+  readonly setup: Setup;
+  /** The time at which the certificates that were issued now expire. */
+  readonly expiresAtMs: number;
+}
+
+/** Turns the errors of the file system, such as a full disk, into errors without a stack trace. */
+async function writing(directory: string, work: () => Promise<Outcome>): Promise<Outcome> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (!(cause instanceof Error && "syscall" in cause)) throw cause;
+    throw new SherdError("SHERD_CONFIG_INVALID", `${directory} cannot be written: ${cause.message}.`, { cause });
+  }
+}
+
+async function derive(setup: Setup, { nowMs, warn }: Context, renews: boolean): Promise<Outcome> {
+  const renewed = await authorityOf(setup).renewalIfDue(nowMs);
+  if (renewed !== undefined) {
+    replaceFile(operatorPath(setup, "ca.pem"), renewed);
+    warn(
+      "The CA was near its end, and has been renewed. Install every folder again, and give browsers the new ca.pem.",
+    );
+  }
+  await writeFolders(setup, { authority: authorityOf(setup), nowMs, renews });
+  return { setup, expiresAtMs: nowMs + CERTIFICATE_MS };
+}
+
+function prepareDirectory(directory: string): void {
+  if (hasRecord(directory)) {
+    const advice =
+      "Use --renew, which also completes an interrupted setup, --add-host or --add-client. For another cluster, name another directory.";
+    throw new SherdError("SHERD_CONFIG_INVALID", `${directory} already has a setup, which is kept.`, { advice });
+  }
+  const names = existsSync(directory) ? readdirSync(directory) : [];
+  const unfinished = names.filter((name) => name.startsWith(UNFINISHED_PREFIX));
+  const other = names.find((name) => !unfinished.includes(name) && !belongsToVolume(name));
+  if (other !== undefined) throw invalid(`${directory} contains ${other}. Name a new or empty directory.`);
+  // Nothing was derived from the secrets of an unfinished folder.
+  for (const name of unfinished) rmSync(join(directory, name), { recursive: true });
+  mkdirSync(dirname(directory), { recursive: true });
+  privateFolder(directory);
+}
+
+export function createSetup(context: Context, hosts: readonly NamedHost[], backup: BackupLocation): Promise<Outcome> {
+  const { directory, nowMs, warn } = context;
+  return writing(directory, async () => {
+    const nodes = layOutNodes([], hosts, {});
+    const names = hosts.map(({ name }) => name);
+    checkHosts(hosts, "--hosts");
+    for (const [at, name] of names.entries())
+      checkNewName(name, [OPERATOR, FIRST_CLIENT, ...names.slice(0, at)], "--hosts");
+    const replicas = Math.min(REPLICAS_DEFAULT, nodes.length);
+    const shards = defaultShards("redis", nodes.length, replicas);
+    const file = { cluster: randomBytes(20).toString("hex"), begun: true, preset: "redis", shards, replicas, nodes };
+    const cluster = withAssignment(checkClusterFile(file, "The cluster"));
+    const setup = { directory, cluster, backup, archiver: names[0] as string, clients: [FIRST_CLIENT] };
+    prepareDirectory(directory);
+    if (replicas < REPLICAS_DEFAULT) warn("With fewer than three hosts, the cluster stops when any of them fails.");
+    if (hosts.some(({ host }) => isLoopbackHost(host)))
+      warn("The hosts are loopback addresses, so no other host can reach this cluster. Use it only for a test.");
+    await createRecord(setup, nowMs);
+    return derive(setup, context, false);
+  });
+}
+
+/** Issues new certificates for the existing keys, and creates whatever is missing. */
+export const renewSetup = (context: Context): Promise<Outcome> =>
+  writing(context.directory, () => derive(readRecord(context.directory), context, true));
+
+function takenNames(setup: Setup): string[] {
+  return [...setup.cluster.nodes.map(({ name }) => name), ...setup.clients, ...readdirSync(setup.directory)];
+}
+
+/** Adding the same host again completes its folder. */
+export function addHost(context: Context, added: NamedHost): Promise<Outcome> {
+  return writing(context.directory, async () => {
+    const before = readRecord(context.directory);
+    const existing = before.cluster.nodes;
+    const isRepeated = existing.some(({ name, host, joined }) => name === added.name && host === added.host && joined);
+    if (isRepeated) return derive(before, context, false);
+    checkNewName(added.name, takenNames(before), "--add-host");
+    checkHosts([...existing, added], "--add-host");
+    // A host must not be recorded unless its certificate can be issued.
+    authorityOf(before);
+    const nodes = [...existing, { ...layOutNodes(existing, [added], {}).at(-1), joined: true }];
+    const setup = { ...before, cluster: checkClusterFile({ ...before.cluster, nodes }, "The cluster") };
+    recordCluster(setup);
+    return derive(setup, context, false);
+  });
+}
+
+/**
+ * The client's user is not added to the hosts' ACL file, so that it can be changed or deleted without a warning from the
+ * nodes. Adding the same client again completes its folder.
+ */
+export function addClient(context: Context, name: string): Promise<Outcome> {
+  return writing(context.directory, async () => {
+    const before = readRecord(context.directory);
+    if (name !== FIRST_CLIENT && before.clients.includes(name)) return derive(before, context, false);
+    checkNewName(name, [...RESERVED_USERS, ...takenNames(before)], "--add-client");
+    if (before.clients.length >= CLIENTS_MAX)
+      throw invalid(`--add-client: a setup has at most ${CLIENTS_MAX} clients.`);
+    authorityOf(before);
+    const setup = { ...before, clients: [...before.clients, name] };
+    recordClient(setup, name);
+    return derive(setup, context, false);
+  });
+}

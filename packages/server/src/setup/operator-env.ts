@@ -1,0 +1,53 @@
+/** The script that the operator sources, so that every command reaches the cluster. */
+import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, URL_VARIABLE } from "../daemon/client-variables.ts";
+import { socketText } from "../daemon/ports.ts";
+import { CREDENTIAL_VARIABLES } from "./backup-location.ts";
+import { shellWord } from "./env-file.ts";
+import { OPERATOR } from "./names.ts";
+import { operatorPath, type Setup } from "./operator-record.ts";
+
+export const urlOf = ({ cluster }: Setup): string =>
+  `rediss://${cluster.nodes.map(({ host, respPort }) => socketText(host, respPort)).join(",")}`;
+
+/** The shell's own variables take precedence, and its credentials are never mixed with the archiver's. */
+function storageLines({ backup }: Setup): string[] {
+  const all = Object.entries(backup.variables);
+  const assignment = ([name, value]: [string, string]): string => `${name}=${shellWord(value)}`;
+  const credentials = all.filter(([name]) => CREDENTIAL_VARIABLES.includes(name));
+  const lines = all
+    .filter((entry) => !credentials.includes(entry))
+    .map((entry) => `[ -n "\${${entry[0]}-}" ] || export ${assignment(entry)}`);
+  if (credentials.length === 0) return lines;
+  return [
+    ...lines,
+    `[ -n "\${AWS_ACCESS_KEY_ID-}\${AWS_PROFILE-}" ] || export ${credentials.map(assignment).join(" ")}`,
+  ];
+}
+
+export function operatorEnv(setup: Setup): string {
+  const { user, password, ca, cert, key } = ACCESS_VARIABLES.cluster;
+  const exports = [
+    `export ${URL_VARIABLE}=${shellWord(urlOf(setup))}`,
+    `export ${user}=${OPERATOR}`,
+    `${password}=$(tr -cd 'A-Za-z0-9._-' <"$sherd_folder/passwords/${OPERATOR}")`,
+    `export ${password}`,
+    `export ${ca}="$sherd_folder/ca.pem" ${cert}="$sherd_folder/${OPERATOR}.pem" ${key}="$sherd_folder/${OPERATOR}.key"`,
+    `export ${ARCHIVE_VARIABLE}=${shellWord(setup.backup.location)}`,
+    ...storageLines(setup),
+    'case $PATH in "$sherd_folder/bin:"*) ;; *) export PATH="$sherd_folder/bin:$PATH" ;; esac',
+  ];
+  return `# Source this file, and every sherd command and redis-cli reach the cluster. \`sherd init\` rewrites it.
+sherd_folder=${shellWord(operatorPath(setup))}
+# Only bash and zsh tell a sourced file where it is.
+if [ -n "\${BASH_VERSION-}\${ZSH_VERSION-}" ] && [ -f "$(dirname -- "\${BASH_SOURCE:-$0}")/setup.json" ]; then
+  sherd_folder=$(CDPATH='' cd -- "$(dirname -- "\${BASH_SOURCE:-$0}")" >/dev/null && pwd)
+fi
+if [ ! -f "$sherd_folder/setup.json" ]; then
+  printf '%s has moved. Run "sherd init DIRECTORY --renew" at its new place.\\n' "$sherd_folder" >&2
+  unset sherd_folder
+  return 1
+fi
+${exports.join("\n")}
+unset sherd_folder
+`;
+}

@@ -1,0 +1,27 @@
+/** The ACL users of a setup, and their passwords. */
+import { createHash, randomBytes } from "node:crypto";
+import { BACKUP_USER, OPERATOR, PROXY_USER } from "./names.ts";
+
+const RULES: ReadonlyMap<string, string> = new Map([
+  [OPERATOR, "~* &* +@all"],
+  [BACKUP_USER, "%R~* resetchannels -@all +ping +sherd.archive +acl|list"],
+  // A proxy's probes only have to log in. Its clients log in as themselves.
+  [PROXY_USER, "resetchannels -@all"],
+]);
+
+/**
+ * Libraries need much of `@dangerous`: most send INFO, and Django's cache also KEYS and FLUSHDB. Of `@admin`, a client
+ * gets three commands that only read, such as CLIENT LIST for BullMQ's `getWorkers`.
+ */
+const CLIENT_RULES = "~* &* +@all -@admin -flushall -swapdb -migrate +client|list +config|get +role";
+
+/** Returns 256 random bits as hex digits, which need no quoting in a URL or a shell. */
+export const newPassword = (): string => randomBytes(32).toString("hex");
+
+/** Returns the user's line of an ACL file, which has only the hash of the password. */
+export function aclLine(user: string, password: string): string {
+  const hash = createHash("sha256").update(password).digest("hex");
+  return `user ${user} on #${hash} ${RULES.get(user) ?? CLIENT_RULES}\n`;
+}
+
+export const NO_DEFAULT_USER = "user default off resetchannels -@all\n";
