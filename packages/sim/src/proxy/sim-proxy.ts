@@ -79,7 +79,9 @@ export class SimProxy implements HostProxy, MonitoredProxy {
         world.trace.event(`${process.name}: ${message} ${JSON.stringify(fields ?? {})}`);
       },
     };
-    const proxy = new RedisProxy(env, { site: { seeds: hosts.map(RespNetwork.seedOf), network }, ...this.#settings });
+    const identity = { id: process.name, host: this.name, listen: "127.0.0.1:6379", version: "sim" };
+    const site = { seeds: hosts.map(RespNetwork.seedOf), network };
+    const proxy = new RedisProxy(env, { identity, site, ...this.#settings });
     if (!this.#settings.routing) world.coverage.count("run with a proxy without routing");
     if (orderedPipelines !== undefined)
       world.coverage.count(`run with a proxy's ordered-pipelines ${orderedPipelines}`);

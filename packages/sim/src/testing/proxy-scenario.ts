@@ -333,7 +333,8 @@ export class ProxyScenario {
         void this.log.push(`${message} ${JSON.stringify(fields)}`),
     };
     this.site = site;
-    this.proxy = new RedisProxy(env, { site, ...options });
+    const identity = { id: `proxy-${site.proxies}`, host: "app", listen: "127.0.0.1:6379", version: "1.2.3" };
+    this.proxy = new RedisProxy(env, { identity, site, ...options });
     const tick = (): void => {
       if (this.#isClosed) return;
       this.proxy.tick();

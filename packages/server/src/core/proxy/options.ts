@@ -1,4 +1,5 @@
 import type { Env, Network } from "../env/index.ts";
+import type { ProxyReport } from "../execution/commands/index.ts";
 
 /** The most hedged requests in flight. Each takes a file descriptor. */
 export const HEDGES_MAX = 64;
@@ -33,6 +34,8 @@ export interface ProxySite {
 }
 
 export type ProxyOptions = { readonly [limit in keyof ProxyLimits]?: number | undefined } & {
+  /** How `sherd status` shows the proxy. */
+  readonly identity: Pick<ProxyReport, "id" | "host" | "listen" | "version">;
   readonly site: ProxySite;
   /** The cluster to which the proxy moves when it is promoted. */
   readonly standby?: ProxySite | undefined;
@@ -92,6 +95,9 @@ export class ProxyCounts {
   /** Clients that have left with a write or a pop in flight, and the time for which they had waited. */
   abandoned = 0;
   abandonedWaitMs = 0;
+  /** Clients that have left after a long wait for any reply, and the monotonic time at which the last one has. */
+  timedOut = 0;
+  lastTimedOutMs = 0;
   nodeChanges = 0;
   siteChanges = 0;
   /** Requests whose outcome stayed unknown. */

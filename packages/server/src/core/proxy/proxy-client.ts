@@ -249,7 +249,10 @@ export class Client implements ProxyClient, Caller {
     this.#hasTimedOut = isTimeout || this.input.taken[0]?.kind === "blocking";
     const isLate = this.#isWaiting && env.monotonicMs() - this.#progressMs >= TIMEOUT_MS_MIN;
     if (isTimeout || isLate) this.writes.claimAsInDoubt();
-    if (!isTimeout) this.halfClosedMs = env.monotonicMs();
+    if (isTimeout) {
+      counts.timedOut += 1;
+      counts.lastTimedOutMs = env.monotonicMs();
+    } else this.halfClosedMs = env.monotonicMs();
     // Its handshake or search would only delay those of the clients that are still there, until they time out too.
     const delaysOthers = this.upstream.state === undefined || this.input.taken.some(isSearch);
     this.#isAbandoned = isTimeout && delaysOthers && this.input.footprint() === undefined;

@@ -7,6 +7,7 @@ import { LANES_MAX, PROXY_LIMITS, ProxyCounts, type ProxyEnv, type ProxyOptions,
 import { WriteOrder } from "./order/index.ts";
 import { OrderAdvice } from "./order-advice.ts";
 import { Client, type ProxyClient } from "./proxy-client.ts";
+import { reporterOf } from "./report.ts";
 import { Cancellations, type Change, Sites } from "./sites/index.ts";
 import { HEDGE_AFTER_MS, PROXY_TICK_MS } from "./timing.ts";
 
@@ -48,7 +49,8 @@ export class RedisProxy {
     this.#advice = new OrderAdvice(env, counts);
     this.#socketsMax = options.socketsMax ?? Number.POSITIVE_INFINITY;
     const log = new RateLimitedLog(env);
-    const sites = new Sites(env, options, counts, (change) => this.#onChange(change));
+    const report = reporterOf(env, options.identity, counts, this.#clients);
+    const sites = new Sites(env, options, counts, { report, onChange: (change) => this.#onChange(change) });
     this.#shared = {
       env,
       counts,

@@ -1,5 +1,6 @@
 /** Assembles a proxy from core, sockets and TLS, and takes it apart again. */
-import { randomInt } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
+import { hostname } from "node:os";
 import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
 import { PROXY_TICK_MS, type ProxySite, RedisProxy } from "../../core/proxy/index.ts";
@@ -66,6 +67,7 @@ export class RunningProxy {
     this.#onAcceptError = ({ message }) =>
       warnings.log(performance.now(), "warn", message, `a connection could not be accepted: ${message}`, {});
     const { clientsMax, bufferBytesMax, pauseMsMax, socketsMax, routing, orderedPipelines } = config;
+    const listen = [...config.listen.map(clientAddressText), ...config.inherited.map(inheritedSocketText)].join(", ");
     this.#core = new RedisProxy(
       {
         monotonicMs: () => performance.now(),
@@ -74,6 +76,7 @@ export class RunningProxy {
         defer: (work) => process.nextTick(work),
       },
       {
+        identity: { id: randomUUID(), host: hostname(), listen, version: VERSION },
         site: this.#siteOf(config.site),
         standby: config.standby && this.#siteOf(config.standby),
         requiresPassword: this.#reliesOnPasswords,

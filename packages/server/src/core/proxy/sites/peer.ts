@@ -7,7 +7,7 @@ import { Probe, type ProbeOwner } from "./probe.ts";
 /** How good a node is for clients. A `limited` one serves, but lacks a shard's leader or is behind a load balancer. */
 export const Rank = { unusable: 0, notServing: 1, limited: 2, healthy: 3 } as const;
 
-export interface PeerOwner extends Pick<ProbeOwner, "knownVersion" | "epoch"> {
+export interface PeerOwner extends Pick<ProbeOwner, "knownVersion" | "epoch" | "report"> {
   readonly network: Pick<Network, "dial">;
   readonly addresses: ReadonlyMap<string, Address>;
   /** The addresses that lead to several nodes, as a load balancer's does. A probe says little about them. */
@@ -163,6 +163,10 @@ export class Peer implements ProbeOwner {
 
   get epoch(): number {
     return this.#owner.epoch;
+  }
+
+  report(): string {
+    return this.#owner.report();
   }
 
   onView(probe: Probe, view: NodeView): void {

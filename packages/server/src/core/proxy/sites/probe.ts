@@ -25,6 +25,8 @@ export interface ProbeOwner {
   readonly knownVersion: number;
   /** It rises whenever the earlier views are known to be outdated. */
   readonly epoch: number;
+  /** Returns the current `ProxyReport`, as JSON. */
+  readonly report: () => string;
   onView(probe: Probe, view: NodeView): void;
   onFailure(probe: Probe): void;
   onLoginRefused(login: Uint8Array, error: string): void;
@@ -112,7 +114,9 @@ export class Probe implements LinkHandler {
       this.login = login;
       this.#link.add(login);
     }
-    this.#link.add(encodeCommand(["SHERD.VIEW", `${this.#owner.knownVersion}`, ...this.#takeChecks()]));
+    const checks = this.#takeChecks();
+    const rest = this.view?.takesReports === true ? [checks[0] ?? "", this.#owner.report()] : checks;
+    this.#link.add(encodeCommand(["SHERD.VIEW", `${this.#owner.knownVersion}`, ...rest]));
     this.#link.flush();
   }
 

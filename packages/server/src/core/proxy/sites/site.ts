@@ -15,7 +15,7 @@ const CLOSE_INTERVAL_MS = 1_000;
 /** A message names the problems of this many addresses. */
 const ADDRESSES_SHOWN_MAX = 5;
 
-export interface SiteListener {
+export interface SiteListener extends Pick<PeerOwner, "report"> {
   /** The site uses another node, or none. */
   onNodeChange(site: Site, isGraceful: boolean): void;
   /** The seeds now lead to another cluster, as after a restore. */
@@ -27,6 +27,7 @@ export interface SiteListener {
 export class Site implements ChoiceOwner, PeerOwner {
   readonly name: "primary" | "standby";
   readonly network: Pick<Network, "dial">;
+  readonly report: () => string;
   readonly choice: NodeChoice = new NodeChoice(this);
   readonly peers: Peers = new Peers(this);
   readonly balanced: Set<string> = new Set();
@@ -54,6 +55,7 @@ export class Site implements ChoiceOwner, PeerOwner {
   constructor(name: Site["name"], { seeds, network, credentials }: ProxySite, env: ProxyEnv, listener: SiteListener) {
     this.name = name;
     this.network = network;
+    this.report = listener.report;
     this.#seeds = new Map(seeds.map((seed) => [addressText(seed), seed]));
     this.addresses = this.#seeds;
     this.#env = env;

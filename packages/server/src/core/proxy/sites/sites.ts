@@ -15,6 +15,10 @@ import type { Target } from "./target.ts";
  */
 export type Change = "graceful" | "abrupt" | "dataLost";
 
+interface SitesOwner extends Pick<SiteListener, "report"> {
+  readonly onChange: (change: Change) => void;
+}
+
 /** Returns the target for the peer's node, which is one of `known` if possible. */
 function targetOf(site: Site, peer: Peer, known: readonly (Target | undefined)[]): Target | undefined {
   const nodeId = peer.probe.view?.nodeId;
@@ -37,6 +41,7 @@ export class Sites implements SiteListener {
   /** The node through which a hedged request has just won. New connections go there, unless their client is pinned. */
   detour: Target | undefined;
   readonly overflow: Overflow;
+  readonly report: () => string;
   /** Since when no node has served. It is infinite while one does. */
   downSinceMs: number;
   readonly #env: ProxyEnv;
@@ -56,7 +61,8 @@ export class Sites implements SiteListener {
   /** The clients of a former detour have not been told yet. */
   #hasDetourEnded = false;
 
-  constructor(env: ProxyEnv, { site, standby }: ProxyOptions, counts: ProxyCounts, onChange: (change: Change) => void) {
+  constructor(env: ProxyEnv, { site, standby }: ProxyOptions, counts: ProxyCounts, { report, onChange }: SitesOwner) {
+    this.report = report;
     this.#env = env;
     this.#log = new RateLimitedLog(env);
     this.#counts = counts;

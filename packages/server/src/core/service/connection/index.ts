@@ -48,3 +48,4 @@ export {
   SlotOrder,
   TO_COORDINATOR,
 } from "./requests/index.ts";
+export { type KnownProxy, PROXY_SILENCE_MS_MAX, type ProxyList } from "./state/index.ts";

@@ -2,7 +2,7 @@ import { latin1 } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
 import type { CommandSpec } from "../../execution/commands/index.ts";
 import { type HotKey, type NodeApi, type NodeStatus, type ShardUsage, toNodeStatus } from "../../node/index.ts";
-import type { Connections } from "../connection/index.ts";
+import type { Connections, ProxyList } from "../connection/index.ts";
 import type { History, LoadSample, MinuteCounts, Sample } from "./history.ts";
 
 /** Measuring the shards takes a pass over the memtable, so it is repeated only at this interval. */
@@ -23,6 +23,8 @@ export interface StatusReport extends NodeStatus {
   readonly residentBytes?: number;
   readonly usage?: readonly ShardUsage[] | undefined;
   readonly minutes?: readonly MinuteCounts[];
+  /** Nodes before 0.10.0 do not report this. */
+  readonly proxies?: ProxyList;
 }
 
 /** As in all reports, bytes are decoded as latin1. */
@@ -142,6 +144,7 @@ export class Reporter {
       residentBytes: connections.serverInfo.memory().residentBytes,
       usage: usageAgeMs() <= USAGE_AGE_MS_MAX ? this.#usage?.shards : undefined,
       minutes: history.minutes,
+      proxies: connections.proxies.list(),
     };
   }
 

@@ -40,16 +40,18 @@ export class ProxyView {
     this.#shared = shared;
   }
 
-  handle([known, connections, ...rest]: readonly Uint8Array[], client: Client): Reply {
+  handle([known, connections, report, ...rest]: readonly Uint8Array[], client: Client): Reply {
     if (client.isOnClusterPort) return ON_CLUSTER_PORT;
     if (rest.length > 0 || (connections?.length ?? 0) > VIEW_CONNECTIONS_MAX * CONNECTION_NAME_BYTES_MAX)
       return SYNTAX_ERROR;
     const knownVersion = known === undefined ? -1n : parseInt64(known);
     if (knownVersion === undefined) return NOT_AN_INTEGER;
-    const { node, access, serverInfo } = this.#shared;
+    const { node, access, serverInfo, proxies } = this.#shared;
+    if (known !== undefined) proxies.onProbe(client, report);
     const { map } = node;
     const leaders = map.shards.map(({ group }) => node.leaderOf(group)?.node);
     const needsTopology = client.isAuthenticated && map.shards.length > 0 && Number(knownVersion) !== map.version;
+    const names = connections === undefined ? "" : latin1(connections);
     const view: NodeView = {
       clusterId: originalIdOf(map),
       nodeId: node.id,
@@ -72,11 +74,8 @@ export class ProxyView {
       room: this.#room,
       lanes: this.#lanesFor(client),
       hasRoundOptions: boundsRounds(node),
-      connections:
-        connections &&
-        latin1(connections)
-          .split(",")
-          .map((name) => this.#progressOf(name)),
+      takesReports: true,
+      connections: names === "" ? undefined : names.split(",").map((name) => this.#progressOf(name)),
     };
     return bulkText(JSON.stringify(view));
   }

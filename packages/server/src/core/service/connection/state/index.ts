@@ -12,6 +12,7 @@ export { Client, type TransactionState } from "./client.ts";
 export { PauseMode, PUBLISHES } from "./client-pause.ts";
 export { BACKLOG_BYTES_EXEMPT, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./input-backlog.ts";
 export { CLIENTS_PER_ITERATION_MIN, COMMANDS_PER_CLOCK_CHECK } from "./intake-time-slice.ts";
+export { type KnownProxy, PROXY_SILENCE_MS_MAX, type ProxyList } from "./known-proxies.ts";
 export { MONITOR_OUTPUT_BYTES_MAX } from "./monitors.ts";
 export type { ReplicaWait, WaitCondition, WaitDone } from "./replica-waits.ts";
 export { boundsRounds } from "./round-rules.ts";

@@ -19,6 +19,7 @@ import { ClosingSockets } from "./closing-sockets.ts";
 import { withClusterDefaults } from "./cluster-defaults.ts";
 import { Backlogs } from "./input-backlog.ts";
 import { IntakeTimeSlice } from "./intake-time-slice.ts";
+import { KnownProxies } from "./known-proxies.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 
@@ -89,6 +90,7 @@ export class SharedState {
   readonly closingSockets: ClosingSockets;
   readonly pause: ClientPause = new ClientPause();
   readonly closedProxied: ClosedProxied = new ClosedProxied();
+  readonly proxies: KnownProxies = new KnownProxies(this);
   readonly waits: ReplicaWaits;
   readonly timeSlice: IntakeTimeSlice;
   /** The counters of INFO, since the start of the process. The first two count connections. */
@@ -178,6 +180,7 @@ export class SharedState {
 
   remove(client: Client): void {
     this.clients.delete(client.id);
+    this.proxies.onClose(client);
   }
 
   /** Schedules the client to run once at the end of this event-loop iteration. */

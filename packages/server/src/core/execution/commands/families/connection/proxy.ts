@@ -41,6 +41,31 @@ export interface NodeView {
   readonly lanes?: LanesView | undefined;
   /** All nodes know the options BOUNDED and SILENT of SHERD.ROUND, and all shards can bound commands. Since 0.10.0. */
   readonly hasRoundOptions?: boolean | undefined;
+  /** The node accepts a `ProxyReport` as the third argument. Earlier ones refuse the command with it. Since 0.10.0. */
+  readonly takesReports?: boolean | undefined;
+}
+
+/** What a proxy tells a node about itself with SHERD.VIEW, as JSON. Later releases may add fields, but must keep these. */
+export interface ProxyReport {
+  /** It is random, and changes with each start. */
+  readonly id: string;
+  /** The name of the proxy's host, and the addresses for clients as they are configured. */
+  readonly host: string;
+  readonly listen: string;
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly clients: number;
+  /** The clients that have stopped waiting for a reply since the start, and how long ago the last one has. */
+  readonly timedOut: number;
+  readonly timedOutAgoMs?: number | undefined;
+}
+
+const REPORT_CHARACTERS_MAX = 64;
+
+/** Returns a text as a report may have it: short, and in printable ASCII. */
+export function reportText(text: string): string {
+  const short = text.length > REPORT_CHARACTERS_MAX ? `${text.slice(0, REPORT_CHARACTERS_MAX - 3)}...` : text;
+  return short.replace(/[^ -~]/g, "?");
 }
 
 export interface LanesView {
@@ -132,9 +157,9 @@ export const proxyCommands: Readonly<
   view: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.view",
-    syntax: "SHERD.VIEW [known-map-version [connection,...]]",
+    syntax: "SHERD.VIEW [known-map-version [connection,... [report]]]",
     summary:
-      "Returns JSON that says whether the node serves and whether its cluster is writable. After authentication, it also has the nodes' addresses and the slots. For the named connections, it says whether a command is in progress.",
+      "Returns JSON that says whether the node serves and whether its cluster is writable. After authentication, it also has the nodes' addresses and the slots. For the named connections, it says whether a command is in progress. The report describes the proxy for `sherd status`, and is ignored before authentication.",
     arity: -1,
   }),
   via: defineCommand("proxy", {

@@ -1,0 +1,131 @@
+import { latin1 } from "../../../base/index.ts";
+import { type ProxyReport, reportText } from "../../../execution/commands/index.ts";
+
+/** A proxy probes four times a second. After this long without a probe, it no longer counts as connected. */
+export const PROXY_SILENCE_MS_MAX = 5_000;
+/** A proxy stays in the list for this long after its last probe. */
+export const PROXY_LISTED_MS: number = 10 * 60_000;
+/** A node lists this many proxies, and remembers as many that have left. It is the default of `maxclients`. */
+export const PROXIES_MAX = 10_000;
+/** This leaves room for the fields of later releases. */
+const REPORT_BYTES_MAX = 4_096;
+
+/** A proxy as one node knows it. One before 0.10.0 has only the required fields. The names of these fields are public. */
+export interface KnownProxy extends Partial<ProxyReport> {
+  readonly id: string;
+  /** The IP address from which the proxy has connected. */
+  readonly address: string;
+  readonly isConnected: boolean;
+  readonly heardAgoMs: number;
+}
+
+export interface ProxyList {
+  readonly list: readonly KnownProxy[];
+  /** The number of proxies beyond the limit. */
+  readonly omitted: number;
+}
+
+interface Prober {
+  readonly isAuthenticated: boolean;
+  readonly socket: { readonly remoteAddress: string };
+}
+
+/** The last probe of a connection. */
+interface Heard {
+  readonly address: string;
+  readonly report: ProxyReport | undefined;
+  readonly atMs: number;
+}
+
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+
+function parseReport(bytes: Uint8Array): ProxyReport | undefined {
+  if (bytes.length > REPORT_BYTES_MAX) return undefined;
+  let fields: Partial<Record<keyof ProxyReport, unknown>> | null;
+  try {
+    fields = JSON.parse(latin1(bytes)) as typeof fields;
+  } catch {
+    return undefined;
+  }
+  const { id, host, listen, version, uptimeMs, clients, timedOut, timedOutAgoMs } = fields ?? {};
+  if (typeof id !== "string" || typeof host !== "string" || typeof listen !== "string" || typeof version !== "string")
+    return undefined;
+  if (!isCount(uptimeMs) || !isCount(clients) || !isCount(timedOut)) return undefined;
+  if (timedOutAgoMs !== undefined && !isCount(timedOutAgoMs)) return undefined;
+  return {
+    id: reportText(id),
+    host: reportText(host),
+    listen: reportText(listen),
+    version: reportText(version),
+    uptimeMs,
+    clients,
+    timedOut,
+    timedOutAgoMs,
+  };
+}
+
+/** Proxies without a report are numbered by address, so that those which probe several nodes still count once. */
+const idOf = ({ report, address }: Heard, number: number): string => report?.id ?? `${address}#${number}`;
+
+/** Connected proxies come first, and among them those whose clients have timed out. */
+const urgencyOf = ({ isConnected, timedOut = 0 }: KnownProxy): number => 2 * Number(isConnected) + Number(timedOut > 0);
+
+/** The proxies that have probed this node with SHERD.VIEW. Nothing of this is stored or replicated. */
+export class KnownProxies {
+  readonly #clock: { readonly nowMs: number };
+  /** A connection has one entry, so `maxclients` bounds these. It is undefined after a first probe without a report. */
+  readonly #open: Map<Prober, Heard | undefined> = new Map();
+  /** By id, in the order in which their connections have closed. */
+  readonly #closed: Map<string, Heard> = new Map();
+
+  constructor(clock: { readonly nowMs: number }) {
+    this.#clock = clock;
+  }
+
+  /**
+   * A client without credentials must not write to the status. A malformed report counts as none, because an error would
+   * make the proxy leave the node.
+   */
+  onProbe(client: Prober, bytes: Uint8Array | undefined): void {
+    if (!client.isAuthenticated) return;
+    // No proxy reports with its first question, because it does not know the node's release yet.
+    if (bytes === undefined && !this.#open.has(client)) return void this.#open.set(client, undefined);
+    const address = this.#open.get(client)?.address ?? client.socket.remoteAddress.replace(/^\[|\]?:\d+$/g, "");
+    this.#open.set(client, { address, report: bytes && parseReport(bytes), atMs: this.#clock.nowMs });
+  }
+
+  onClose(client: Prober): void {
+    const heard = this.#open.get(client);
+    this.#open.delete(client);
+    if (heard === undefined) return;
+    const id = idOf(heard, 1);
+    if (heard.atMs < (this.#closed.get(id)?.atMs ?? heard.atMs)) return;
+    this.#closed.delete(id);
+    this.#closed.set(id, heard);
+    if (this.#closed.size > PROXIES_MAX) this.#closed.delete(this.#closed.keys().next().value as string);
+  }
+
+  list(): ProxyList {
+    const { nowMs } = this.#clock;
+    const byId = new Map<string, KnownProxy>();
+    const add = (id: string, { address, report, atMs }: Heard, isOpen: boolean): void => {
+      const heardAgoMs = Math.round(nowMs - atMs);
+      const isConnected = isOpen && heardAgoMs < PROXY_SILENCE_MS_MAX;
+      const other = byId.get(id);
+      if (heardAgoMs >= PROXY_LISTED_MS || (other && (other.isConnected || other.heardAgoMs <= heardAgoMs))) return;
+      byId.set(id, { ...report, id, address, isConnected, heardAgoMs });
+    };
+    const numbers = new Map<string, number>();
+    const newestFirst = [...this.#open.values()].flatMap((heard) => heard ?? []).sort((a, b) => b.atMs - a.atMs);
+    for (const heard of newestFirst) {
+      // A silent connection may be one that its proxy has replaced, so it gets no number of its own.
+      const isCounted = heard.report === undefined && nowMs - heard.atMs < PROXY_SILENCE_MS_MAX;
+      const number = isCounted ? (numbers.get(heard.address) ?? 0) + 1 : 1;
+      if (isCounted) numbers.set(heard.address, number);
+      add(idOf(heard, number), heard, true);
+    }
+    for (const [id, heard] of this.#closed) add(id, heard, false);
+    const all = [...byId.values()].sort((left, right) => urgencyOf(right) - urgencyOf(left));
+    return { list: all.slice(0, PROXIES_MAX), omitted: Math.max(0, all.length - PROXIES_MAX) };
+  }
+}
