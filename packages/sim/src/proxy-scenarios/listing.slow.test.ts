@@ -108,3 +108,24 @@ test.each([
   expect(row?.timedOut).toBe(timedOut);
   if (timedOut > 0) expect(row!.timedOutAgoMs! + row!.heardAgoMs).toBeCloseTo(2_600, -2);
 });
+
+test.each([
+  { waitMs: 280, reads: false, leavesAfterMs: 0, counted: 1 },
+  { waitMs: 280, reads: true, leavesAfterMs: 0, counted: 0 },
+  { waitMs: 50, reads: false, leavesAfterMs: 0, counted: 0 },
+  { waitMs: 280, reads: false, leavesAfterMs: 2_000, counted: 0 },
+])("a client whose close is seen after its reply was written: %j", ({ waitMs, reads, leavesAfterMs, counted }) => {
+  const run = new ProxyScenario();
+  const client = run.connect();
+  client.ask("SET k first");
+  client.isReading = reads;
+  const wire = run.site.delayRequest("RPUSH", () => client.send("RPUSH jobs 1"));
+  run.runFor(waitMs);
+  wire.deliver();
+  expect(client.take(1)).toEqual(["1"]);
+  run.runFor(leavesAfterMs);
+  client.events!.onEnd();
+  expect(run.proxy.counts).toMatchObject({ timedOut: counted, abandoned: counted });
+  expect(run.proxy.counts.abandonedWaitMs >= 200).toBe(counted > 0);
+  expect(run.log.filter((line) => line.includes('"command":"rpush"'))).toHaveLength(counted);
+});

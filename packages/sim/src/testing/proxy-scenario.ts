@@ -177,6 +177,10 @@ export class TestClient implements ClientSocket {
     return true;
   }
 
+  hasLostOutput(): boolean {
+    return this.pendingBytes > 0;
+  }
+
   pause(): void {
     this.isPaused = true;
   }

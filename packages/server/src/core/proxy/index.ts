@@ -35,5 +35,5 @@ export {
   type ProxyStatus,
 } from "./options.ts";
 export { RedisProxy } from "./proxy.ts";
-export type { ProxyClient } from "./proxy-client.ts";
+export type { ProxyClient, ProxySocket } from "./proxy-client.ts";
 export { PROXY_TICK_MS } from "./timing.ts";

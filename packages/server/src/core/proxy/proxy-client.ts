@@ -11,6 +11,7 @@ import {
   Upstream,
 } from "./client/index.ts";
 import { type Caller, runNextJob } from "./jobs/index.ts";
+import { PATIENCE_MS } from "./timing.ts";
 import type { Command } from "./wire/index.ts";
 
 /** With more input waiting than this, the socket is paused until all of it has run. */
@@ -19,6 +20,17 @@ const BACKLOG_BYTES_PAUSE = 1024 * 1024;
 const TIMEOUT_MS_MIN = 200;
 
 const isSearch = ({ spec }: Command): boolean => spec === searchCommands.search || spec === searchCommands.aggregate;
+
+export interface ProxySocket extends ClientSocket {
+  /** Whether the client has certainly closed without reading all output. Call it only after the client has closed. */
+  hasLostOutput?(): boolean;
+}
+
+/** How long a client has waited for a job, and the job's first write or pop. */
+interface Wait {
+  readonly waitedMs: number;
+  readonly command: string | undefined;
+}
 
 /** The events of a client's socket. */
 export interface ProxyClient {
@@ -48,7 +60,7 @@ export class Client implements ProxyClient, Caller {
   isBlocked = false;
   isBusyWorker = false;
   crossShardShare = 0;
-  readonly #socket: ClientSocket;
+  readonly #socket: ProxySocket;
   readonly #onDone: (client: Client) => void;
   readonly #task: Task;
   #isRunning = false;
@@ -69,9 +81,11 @@ export class Client implements ProxyClient, Caller {
   /** The client has left after a long wait for the current job, or during a pop. */
   #hasTimedOut = false;
   #isAbandoned = false;
+  /** The last job that was slow, until the client sends more. Its reply may have crossed the client's timeout. */
+  #slowJob: Wait | undefined;
 
   /** `onDone` is called when the client has no work left, and its socket is closed or closing. */
-  constructor(shared: Shared, socket: ClientSocket, onDone: (client: Client) => void) {
+  constructor(shared: Shared, socket: ProxySocket, onDone: (client: Client) => void) {
     this.shared = shared;
     this.address = socket.remoteAddress;
     this.output = new Output(socket);
@@ -153,7 +167,13 @@ export class Client implements ProxyClient, Caller {
     }
   }
 
+  get #currentWait(): Wait {
+    const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
+    return { waitedMs: Math.round(this.waitedMs), command };
+  }
+
   #onJobEnd(): void {
+    if (this.waitedMs >= TIMEOUT_MS_MIN) this.#slowJob = this.#currentWait;
     if (this.mustFinish) {
       this.shared.order.onWriteDone(this.waitedMs);
       this.writes.resetWait();
@@ -243,23 +263,32 @@ export class Client implements ProxyClient, Caller {
   }
 
   #onLeft(): void {
-    const { counts, log, env } = this.shared;
-    const waitedMs = Math.round(this.waitedMs);
-    const isTimeout = waitedMs >= TIMEOUT_MS_MIN;
+    const { env, order } = this.shared;
+    const wait = this.#currentWait;
+    const isTimeout = wait.waitedMs >= TIMEOUT_MS_MIN;
+    const quietMs = env.monotonicMs() - this.#progressMs;
     this.#hasTimedOut = isTimeout || this.input.taken[0]?.kind === "blocking";
-    const isLate = this.#isWaiting && env.monotonicMs() - this.#progressMs >= TIMEOUT_MS_MIN;
-    if (isTimeout || isLate) this.writes.claimAsInDoubt();
-    if (isTimeout) {
-      counts.timedOut += 1;
-      counts.lastTimedOutMs = env.monotonicMs();
-    } else this.halfClosedMs = env.monotonicMs();
+    if (isTimeout || (this.#isWaiting && quietMs >= TIMEOUT_MS_MIN)) this.writes.claimAsInDoubt();
+    if (!isTimeout) this.halfClosedMs = env.monotonicMs();
     // Its handshake or search would only delay those of the clients that are still there, until they time out too.
     const delaysOthers = this.upstream.state === undefined || this.input.taken.some(isSearch);
     this.#isAbandoned = isTimeout && delaysOthers && this.input.footprint() === undefined;
-    const command = this.input.taken.find(({ changesData }) => changesData)?.spec?.name;
+    if (isTimeout && wait.command !== undefined) order.lastTimeoutMs = env.monotonicMs();
     // A write that has only waited for its turn counts too, because it may now be dropped.
-    if (command === undefined || !(this.mustFinish || isTimeout)) return;
-    if (isTimeout) this.shared.order.lastTimeoutMs = env.monotonicMs();
+    if (isTimeout) this.#countLeft(wait);
+    // Long after the reply, the lost output can only be a message.
+    else if (this.#slowJob && quietMs < PATIENCE_MS && this.#socket.hasLostOutput?.()) this.#countLeft(this.#slowJob);
+    else if (this.mustFinish) this.#countLeft(wait);
+  }
+
+  /** Counts a client that has left without its reply. */
+  #countLeft({ waitedMs, command }: Wait): void {
+    const { counts, log, env } = this.shared;
+    if (waitedMs >= TIMEOUT_MS_MIN) {
+      counts.timedOut += 1;
+      counts.lastTimedOutMs = env.monotonicMs();
+    }
+    if (command === undefined) return;
     counts.abandoned += 1;
     counts.abandonedWaitMs += waitedMs;
     const message =
@@ -309,6 +338,7 @@ export class Client implements ProxyClient, Caller {
   onData(chunk: Uint8Array): void {
     if (this.#isDone || this.#isClosing || this.ending !== undefined) return;
     this.input.push(chunk);
+    this.#slowJob = undefined;
     this.#progressMs = this.shared.env.monotonicMs();
     this.writes.onInput(this.#isOverdue);
     if (this.upstream.isInFlight || this.lanes.isInFlight) this.flush();

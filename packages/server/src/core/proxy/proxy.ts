@@ -1,12 +1,11 @@
 import { assert, RateLimitedLog } from "../base/index.ts";
-import type { ClientSocket } from "../service/connection/index.ts";
 import { ScriptRoutes } from "../service/dispatch/scripts/index.ts";
 import { Handshakes, HedgeBudget, type Shared } from "./client/index.ts";
 import { Lanes } from "./lanes/index.ts";
 import { LANES_MAX, PROXY_LIMITS, ProxyCounts, type ProxyEnv, type ProxyOptions, type ProxyStatus } from "./options.ts";
 import { WriteOrder } from "./order/index.ts";
 import { OrderAdvice } from "./order-advice.ts";
-import { Client, type ProxyClient } from "./proxy-client.ts";
+import { Client, type ProxyClient, type ProxySocket } from "./proxy-client.ts";
 import { reporterOf } from "./report.ts";
 import { Cancellations, type Change, Sites } from "./sites/index.ts";
 import { HEDGE_AFTER_MS, PROXY_TICK_MS } from "./timing.ts";
@@ -72,7 +71,7 @@ export class RedisProxy {
   }
 
   /** Returns undefined if the proxy has too many clients, or is shutting down. */
-  accept(socket: ClientSocket): ProxyClient | undefined {
+  accept(socket: ProxySocket): ProxyClient | undefined {
     if (this.#clients.size >= this.#shared.limits.clientsMax || this.#isShuttingDown) {
       this.counts.rejectedConnections += 1;
       return undefined;
