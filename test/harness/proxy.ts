@@ -42,3 +42,12 @@ export async function askRaw(
     socket.destroy();
   }
 }
+
+/** Sends a write that the cluster holds, and disconnects as a client with a timeout of 600 ms does. */
+export async function timeOutOnce({ host, port }: ProxyProcess): Promise<void> {
+  await askRaw({ host, port }, "CLIENT PAUSE 1500 WRITE");
+  const socket = connect(port, host).setTimeout(600);
+  socket.write("INCR late\r\n");
+  await once(socket, "timeout");
+  socket.destroy();
+}

@@ -9,6 +9,7 @@ import { type ProxyProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { textOf } from "../harness/counters.ts";
+import { run } from "../harness/external-programs.ts";
 import { startTestProxy } from "../harness/proxy.ts";
 import { historyHasRelease, releasedSherd } from "../harness/released.ts";
 import { Loops } from "../harness/reshard/loops.ts";
@@ -112,10 +113,43 @@ test("no client of an old or a new proxy sees an error, or has a write lost or d
   };
   const laneCommands = (): Promise<number[]> => Promise.all([proxies.ordered, proxies.unordered].map(laneCommandsOf));
 
+  const listedVersions = async (): Promise<unknown> => (await cluster.status()).proxies?.versions;
+
   await awaitProgress();
   expect(await laneCommands()).toEqual([0, 0]);
+  expect(await listedVersions()).toBeUndefined();
   await replaceNodes((name) => upgraded.add(name));
   expect(await laneCommands()).not.toContain(0);
+  await expect.poll(listedVersions).toEqual([
+    { version: expect.any(String), proxies: 2 },
+    { version: null, proxies: 1 },
+  ]);
   await replaceNodes((name) => upgraded.delete(name));
   console.log(await loops.stop());
+});
+
+test("beside a node of 0.9.0, proxies of both releases are listed, and its `sherd status` still works", async ({
+  skip,
+}) => {
+  if (!(await historyHasRelease())) skip("the git history lacks the releases");
+  const old = await releasedSherd("0.9.0");
+  const cli = (name: string): string | undefined => (name === "node-1" ? old : undefined);
+  const cluster = await TestCluster.start({ preset: "redis", shards: 3, cli });
+  const only = (name: string) => ({ file: { nodes: [cluster.node(name)] } });
+  const proxies = await Promise.all([
+    startTestProxy(only("node-1")),
+    startTestProxy(only("node-2")),
+    startTestProxy(only("node-2"), { cli: old }),
+  ]);
+  // Lanes make each proxy probe all leaders.
+  const loops = new Loops();
+  for (const [at, proxy] of proxies.entries()) runClients(loops, `proxy-${at}`, proxy);
+  await expect
+    .poll(async () => (await cluster.status()).proxies, { timeout: 60_000 })
+    .toMatchObject({ versions: [{ proxies: 2 }, { version: null, proxies: 1 }], isComplete: false });
+  const { host, respPort } = cluster.node("node-2");
+  const status = await run(process.execPath, [old, "status", "--url", `${host}:${respPort}`]);
+  expect(status).toMatchObject({ code: 0, output: expect.stringMatching(/node-2 +ready/) });
+  await loops.stop();
+  for (const { output } of proxies) expect(output).not.toMatch(/it replies|syntax error/);
 });

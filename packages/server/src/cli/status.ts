@@ -20,6 +20,7 @@ import { certificateLines } from "./admin/certificate-lines.ts";
 import { connectedNodesAdvice } from "./admin/connected-nodes.ts";
 import { copyLines } from "./admin/copy-progress.ts";
 import { indexTable } from "./admin/index-lines.ts";
+import { proxyLines } from "./admin/proxy-lines.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { settledStatus } from "./admin/settled-status.ts";
 import { describeProgress } from "./cluster/reshard-text.ts";
@@ -118,6 +119,7 @@ export function formatStatus(status: ClusterStatus): string {
     ...(status.copies.length === 0 ? [] : [...copyLines(status.copies), ""]),
     ...(status.indexes === undefined ? [] : [...indexTable(status.indexes), ""]),
     ...linkTable(status.network),
+    ...proxyLines(status.proxies),
     verdict,
     ...describeStalls(status),
     ...status.survival.map(({ text }) => text),

@@ -4,6 +4,7 @@ import type { Access } from "../core/execution/acl/index.ts";
 import type { Node } from "../core/node/index.ts";
 import { CONNECTIONS_MAX } from "../core/service/admin/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
+import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type EventLog } from "../core/service/event-log/index.ts";
 import {
   type CallOptions,
@@ -140,7 +141,7 @@ export async function openFronts(
       socketLimit: httpLimit,
       metrics,
       access,
-      traffic: () => ({ commands: connections.commands, minutes: browserConsole.history.minutes }),
+      traffic: () => trafficOf(connections, browserConsole.history.minutes),
       statusOfPeer: peerStatusFetcher(node.components.queries),
       further: browserConsole.routes,
     });
@@ -150,4 +151,8 @@ export async function openFronts(
     throw error;
   }
   return { access, close };
+}
+
+function trafficOf({ commands, proxies }: Connections, minutes: readonly MinuteCounts[]) {
+  return { commands, minutes, proxies: proxies.list() };
 }

@@ -26,12 +26,14 @@ import {
   type SlotRange,
   stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
+import type { ProxyList } from "../core/service/connection/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type CopySummary, summarizeCopies } from "./copy-summary.ts";
 import { summarizeIndexes } from "./index-summary.ts";
 import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { type ProductionSummary, summarizeProduction } from "./production.ts";
+import { type ProxySummary, summarizeProxies } from "./proxy-summary.ts";
 import { type ReplicationSummary, summarizeReplication } from "./replication-summary.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
 import { type LossSummary, summarizeSurvival, votersByGroup } from "./survival.ts";
@@ -77,6 +79,8 @@ export interface ClusterStatus extends ProductionSummary {
   /** The loss of a node, of a machine and, if there are zones, of a zone. */
   readonly survival: readonly LossSummary[];
   readonly network: NetworkSummary;
+  /** Undefined unless a node that has replied has heard from a proxy. */
+  readonly proxies?: ProxySummary | undefined;
   readonly advice: readonly Advice[];
   /** Undefined while a node does not reply, or the size of the data is not known. */
   readonly recommendedShards?: RecommendedShards | undefined;
@@ -182,6 +186,7 @@ export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly commands?: number | undefined;
   readonly minutes?: readonly MinuteCounts[] | undefined;
   readonly usage?: readonly ShardUsage[] | undefined;
+  readonly proxies?: ProxyList | undefined;
 };
 
 /** Summarizes every group, and counts the groups that each node leads. */
@@ -267,6 +272,7 @@ export function summarize(
     ...(pipelineOrderOf(map) === true && { orderedPipelines: true }),
     ...(map.shards.length === 1 && { splitWarning: secondShardWarning(pipelineOrderOf(map) === true) }),
     network: summarizeNetwork(map, replies),
+    proxies: summarizeProxies(Array.from(map.nodes.keys(), (node) => replies.get(node)?.proxies)),
     survival: summarizeSurvival(map, replies),
     ...summarizeSizing(map, replies),
     ...summarizeProduction(map, replies),

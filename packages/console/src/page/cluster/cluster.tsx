@@ -7,6 +7,7 @@ import { Badge, Card, Table } from "../common/parts.tsx";
 import { CancelDialog, LABELS, MemberDialog, MoveDialog } from "./actions.tsx";
 import { Copies } from "./copies.tsx";
 import { Links } from "./links.tsx";
+import { Proxies } from "./proxies.tsx";
 import { Shards } from "./shards.tsx";
 
 interface Props {
@@ -19,6 +20,7 @@ export const Cluster = ({ cluster }: Props) => (
     <Copies copies={cluster.copies} />
     <Slots cluster={cluster} />
     <Shards cluster={cluster} />
+    <Proxies proxies={cluster.proxies} />
     <Links network={cluster.network} />
   </>
 );

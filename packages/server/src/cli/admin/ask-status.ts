@@ -48,6 +48,14 @@ const linkSchema = z.looseObject({
   breaks: integer,
   isUnstable: z.boolean(),
 });
+const proxySchema = z.looseObject({
+  id: z.string(),
+  address: z.string(),
+  isConnected: z.boolean(),
+  heardAgoMs: z.number(),
+  ...z.object({ host: z.string(), listen: z.string(), version: z.string() }).partial().shape,
+  ...z.object({ uptimeMs: integer, clients: integer, timedOut: integer, timedOutAgoMs: integer }).partial().shape,
+});
 /** Validates only the fields that are used, because a newer release may add others. */
 const replySchema = z.looseObject({
   id: z.string(),
@@ -97,6 +105,7 @@ const replySchema = z.looseObject({
   commands: integer.optional(),
   minutes: z.array(z.looseObject({ endMs: z.number(), requests: z.number(), crossShard: z.number() })).optional(),
   usage: z.array(z.looseObject({ group: integer, bytes: z.number(), commandsPerSecond: z.number() })).optional(),
+  proxies: z.object({ list: z.array(proxySchema), omitted: integer }).optional(),
   firstClusterId: z.string().optional(),
   map: clusterMapSchema.optional(),
 });

@@ -8,6 +8,9 @@ import type { ClusterView, NodeDetails } from "./api.ts";
 import { findingsOf } from "./findings.ts";
 import type { NoReplyReason, Replies } from "./report-collector.ts";
 
+/** The page is refreshed often, so it gets only the proxies that come first. */
+const PROXIES_SHOWN_MAX = 100;
+
 /** Combines the nodes' status reports, as seen from this node. */
 export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: number): ClusterView {
   const model = node.inspect();
@@ -47,6 +50,7 @@ export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: 
   return {
     ...status,
     groups: status.groups.map(withKnownLags),
+    proxies: status.proxies && { ...status.proxies, list: status.proxies.list.slice(0, PROXIES_SHOWN_MAX) },
     nowMs,
     findings: findingsOf(status),
     databases: model.keysByDatabase("cluster").map((counts) => counts.keys),

@@ -10,6 +10,7 @@ import {
   toNodeStatus,
 } from "../../core/node/index.ts";
 import { originalIdOf } from "../../core/replication/cluster/index.ts";
+import type { ProxyList } from "../../core/service/connection/index.ts";
 import type { MinuteCounts } from "../../core/service/console/index.ts";
 import { refusalOf } from "../credentials.ts";
 import { KNOWN_MAP_HEADER, mapTagOf } from "../known-map.ts";
@@ -36,6 +37,7 @@ interface Traffic {
   /** The number of commands that Redis clients have sent to this node. */
   readonly commands: number;
   readonly minutes: readonly MinuteCounts[];
+  readonly proxies: ProxyList;
 }
 
 export interface HttpOptions extends ListenOptions {
