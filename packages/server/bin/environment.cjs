@@ -1,5 +1,5 @@
 // Prepares the environment of the `sherd` command, before libuv, a library or a child process reads it.
-const { access, existsSync, readdirSync } = require("node:fs");
+const { access, readdirSync } = require("node:fs");
 const { setEnvironmentData } = require("node:worker_threads");
 
 // Compose passes an unset variable on as an empty one, and a file with Windows line endings leaves a carriage return.
@@ -11,17 +11,24 @@ for (const [name, text] of Object.entries(process.env)) {
 // take up to 32 threads.
 process.env.UV_THREADPOOL_SIZE ??= "48";
 
-const THREADS = "/proc/self/task";
+/** Returns undefined if the system has no /proc, or denies access to it. */
+function countThreads() {
+  try {
+    return readdirSync("/proc/self/task").length;
+  } catch {
+    return undefined;
+  }
+}
 
 /** libuv sizes its pool at the first use, which may have been a preloaded module, as with `--import`. */
 function hasPoolStarted() {
-  if (!existsSync(THREADS)) {
+  const before = countThreads();
+  if (before === undefined) {
     const flags = [...process.execArgv, process.env.NODE_OPTIONS].join(" ");
     return /(^|\s)(-r|--require|--import|--(experimental-)?loader)\b/.test(flags);
   }
-  const before = readdirSync(THREADS).length;
   access(__filename, () => {});
-  return readdirSync(THREADS).length - before < Number.parseInt(process.env.UV_THREADPOOL_SIZE, 10) / 2;
+  return countThreads() - before < Number.parseInt(process.env.UV_THREADPOOL_SIZE, 10) / 2;
 }
 
 // platform/thread-pool.ts reads this in every thread.

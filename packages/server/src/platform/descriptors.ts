@@ -1,5 +1,5 @@
 /** Divides the process's file descriptors, so that no number of connections can leave the store without one. */
-import { existsSync, readFileSync } from "node:fs";
+import { systemFileText } from "./system-file.ts";
 
 const LIMITS = "/proc/self/limits";
 /** This covers the 10,000 RESP and 4,096 gRPC connections of a node, and some that are closing. */
@@ -42,7 +42,7 @@ export function divideDescriptors(limit: number): DescriptorShares {
 
 /** Returns undefined if the system reports no limit. Node has raised the soft limit to the hard limit when it started. */
 export function openFilesMax(): number | undefined {
-  const limit = existsSync(LIMITS) ? /^Max open files\s+(\d+)/m.exec(readFileSync(LIMITS, "utf8"))?.[1] : undefined;
+  const limit = /^Max open files\s+(\d+)/m.exec(systemFileText(LIMITS))?.[1];
   return limit === undefined ? undefined : Number(limit);
 }
 

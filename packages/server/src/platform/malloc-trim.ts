@@ -1,5 +1,5 @@
-import { existsSync, readFileSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
+import { systemFileText } from "./system-file.ts";
 
 /** The part of `node:ffi` that is used here. Node has it from version 26 on. */
 interface Ffi {
@@ -13,8 +13,7 @@ const MAPPINGS = "/proc/self/maps";
 const GLIBC = "libc.so.6";
 
 /** Before glibc 2.34, the library's file has the version in its name. */
-const usesGlibc = (): boolean =>
-  existsSync(MAPPINGS) && /\/libc(\.so\.6|-2\.\d+\.so)\b/.test(readFileSync(MAPPINGS, "latin1"));
+const usesGlibc = (): boolean => /\/libc(\.so\.6|-2\.\d+\.so)\b/.test(systemFileText(MAPPINGS));
 
 /**
  * Returns a function that makes glibc give back the free pages inside its heaps, which no setting does. It takes a few

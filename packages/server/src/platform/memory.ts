@@ -1,4 +1,3 @@
-import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { constants, PerformanceObserver, type PerformanceObserverEntryList } from "node:perf_hooks";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
@@ -6,6 +5,7 @@ import { runInNewContext } from "node:vm";
 import { isMainThread } from "node:worker_threads";
 import { inheritedMemoryLimit } from "./cgroup.ts";
 import { loadMallocTrim } from "./malloc-trim.ts";
+import { systemFileText } from "./system-file.ts";
 
 export interface AvailableMemory {
   readonly bytes: number;
@@ -36,9 +36,20 @@ const MAPPED_TOTAL_BYTES_MAX = 16_384 * MAPPED_BYTES_MAX;
  * started with the settings of `bin/allocator.cjs`.
  */
 export function returnedBytesMax(): number {
-  const environment = existsSync(INITIAL_ENVIRONMENT) ? readFileSync(INITIAL_ENVIRONMENT, "latin1") : "";
+  const environment = systemFileText(INITIAL_ENVIRONMENT);
   const thresholdBytes = Number(/(?:^|\0)MALLOC_MMAP_THRESHOLD_=(\d+)/.exec(environment)?.[1]);
   return thresholdBytes <= MAPPED_BYTES_MAX ? MAPPED_TOTAL_BYTES_MAX : 0;
+}
+
+/** `process.memoryUsage` throws if it cannot read /proc/self/stat. V8's own counters then stand in for it. */
+export function memoryUsage(): NodeJS.MemoryUsage {
+  try {
+    return process.memoryUsage();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    const { total_heap_size: heapTotal, used_heap_size: heapUsed, external_memory: external } = getHeapStatistics();
+    return { rss: heapTotal + external, heapTotal, heapUsed, external, arrayBuffers: external };
+  }
 }
 
 /** The JavaScript memory of one thread. */
@@ -93,7 +104,7 @@ export class ThreadHeap implements Heap {
     this.#usedBytes = used;
     if (Math.abs(used + external - this.#counted) >= REMEASURE_BYTES) {
       this.#counted = used + external;
-      const { heapTotal, arrayBuffers, rss } = process.memoryUsage();
+      const { heapTotal, arrayBuffers, rss } = memoryUsage();
       this.residentBytes = rss;
       this.#bytes = heapTotal + arrayBuffers;
     }

@@ -1,7 +1,7 @@
 /** Divides libuv's thread pool, which the whole process shares, so that cold reads leave threads for the WAL. */
-import { existsSync, readFileSync } from "node:fs";
 import { env } from "node:process";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { systemFileText } from "./system-file.ts";
 
 const DEFAULT_THREADS = 4;
 /** Half of the pool, up to this many threads, is never used for cold reads. */
@@ -54,7 +54,7 @@ export function joinThreadPool(): () => void {
 
 /** A program that raises the setting by itself usually does so too late, after libuv has sized the pool. */
 function certainThreads(): number {
-  const initial = existsSync(INITIAL_ENVIRONMENT) ? readFileSync(INITIAL_ENVIRONMENT, "latin1").split("\0") : [];
+  const initial = systemFileText(INITIAL_ENVIRONMENT).split("\0");
   const setting = initial.find((variable) => variable.startsWith("UV_THREADPOOL_SIZE="))?.split("=")[1];
   return Math.min(threadsFor(setting), WANTED_THREADS);
 }

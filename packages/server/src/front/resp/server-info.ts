@@ -1,6 +1,7 @@
 import { arch, release, totalmem, type } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { DebugCommand, ServerInfo } from "../../core/service/admin/index.ts";
+import { memoryUsage } from "../../platform/memory.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 
 /** The settings that the node was started with. */
@@ -18,7 +19,7 @@ export const processServerInfo = (version: string, settings: ProcessSettings = {
   wallMs: () => Date.now(),
   uptimeMs: () => performance.now(),
   memory() {
-    const { rss, heapUsed, external } = process.memoryUsage();
+    const { rss, heapUsed, external } = memoryUsage();
     return { residentBytes: rss, heapBytes: heapUsed + external };
   },
   memoryBytes: totalmem(),
