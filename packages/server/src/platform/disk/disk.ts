@@ -19,6 +19,7 @@ import { dirname, join } from "node:path";
 import type { SherdError } from "../../core/base/index.ts";
 import type { Disk, DiskFile, Env } from "../../core/env/index.ts";
 import { DiskOperations, newOperationTable, type OperationTable } from "../disk-operations.ts";
+import { freeBytesOf } from "../free-space.ts";
 import { skipsSyncs } from "../syncs.ts";
 import { isMissing, readFailed, type SystemError, writeFailed } from "./errors.ts";
 import { NodeFile } from "./file.ts";
@@ -156,7 +157,7 @@ class PlatformDisk implements Disk {
     statfs(this.#root, (error, stats) => {
       this.#operations.end(id);
       if (error !== null) this.#fatal(readFailed(this.#root, error));
-      done(stats.bavail * stats.bsize);
+      done(freeBytesOf(this.#root, stats));
     });
   }
 

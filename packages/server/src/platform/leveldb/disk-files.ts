@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { type DiskOperations } from "../disk-operations.ts";
+import { freeBytesOf } from "../free-space.ts";
 import { skipsSyncs } from "../syncs.ts";
 import type { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
@@ -88,8 +89,7 @@ export function syncDirectory(path: string): void {
 /** The free bytes on this directory's disk, or 0 if the system cannot tell. */
 export function freeBytesIn(path: string): number {
   try {
-    const { bavail, bsize } = statfsSync(path);
-    return bavail * bsize;
+    return freeBytesOf(path, statfsSync(path));
   } catch (error) {
     // If the directory is unusable, the next write reports that, with the name of the file.
     if ((error as NodeJS.ErrnoException).syscall === "statfs") return 0;

@@ -5,6 +5,7 @@ import { type LogRun, Replay, type StoreTask } from "../../core/archive/index.ts
 import { SherdError, TICK_MS } from "../../core/base/index.ts";
 import type { LuaRuntimes } from "../../core/execution/scripting/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import { freeBytesOf } from "../../platform/free-space.ts";
 import { describeSize } from "../../terminal/output.ts";
 import type { Progress } from "../../terminal/progress.ts";
 import type { GroupRows } from "../archive/types.ts";
@@ -107,9 +108,10 @@ export class ReplayRunner {
 /** Without this check, a large restore would fail only after it has filled the disk. */
 function mustHaveRoom(path: string, base: readonly GroupRows[]): void {
   const baseBytes = base.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
-  const { bavail, bsize, blocks } = statfsSync(path);
+  const stats = statfsSync(path);
+  const freeBytes = freeBytesOf(path, stats);
   // Some file systems report no size.
-  if (blocks === 0 || bavail * bsize >= baseBytes * ROOM_SHARE_MIN) return;
-  const detail = `The archive's base has ${describeSize(baseBytes)}, but ${dirname(path)} has only ${describeSize(bavail * bsize)} free.`;
+  if (stats.blocks === 0 || freeBytes >= baseBytes * ROOM_SHARE_MIN) return;
+  const detail = `The archive's base has ${describeSize(baseBytes)}, but ${dirname(path)} has only ${describeSize(freeBytes)} free.`;
   throw new SherdError("SHERD_DISK_FULL", detail, { advice: "Set TMPDIR to a directory with space for all data." });
 }
