@@ -36,9 +36,12 @@ test("an agent takes a renewed certificate and CA on SIGHUP, and also by itself"
   }
 });
 
-test("without TLS, SIGHUP stops only an agent that has --stop-nodes", async () => {
-  const { agent, list } = await startAgent();
-  process.kill(agent.pid, "SIGHUP");
-  expect(await list()).toMatchObject({ code: 0 });
-  expect(await (await startAgent("--stop-nodes")).agent.signal("SIGHUP")).toEqual({ code: 0, signal: null });
-});
+test.for([[], ["--stop-nodes"]])(
+  "without a terminal, SIGHUP does not stop an agent with the flags %j",
+  async (flags) => {
+    const { agent, list } = await startAgent(...flags);
+    process.kill(agent.pid, "SIGHUP");
+    await expect.poll(() => agent.output).toContain("there is no certificate to reload");
+    expect(await list()).toMatchObject({ code: 0 });
+  },
+);

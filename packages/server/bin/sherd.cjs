@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 // This file is CommonJS, because libuv sizes its thread pool at the first use, and loading an ES module is such a use.
+require("./hangup.cjs");
 require("./allocator.cjs").configureAllocator();
 require("./environment.cjs");
 

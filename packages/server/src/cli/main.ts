@@ -19,9 +19,13 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code !== "EPIPE") process.stderr.write(`Standard output cannot be written: ${error.message}.\n`);
   const [first = "", second = "-"] = process.argv.slice(2);
   const serves = ["start", "node", "proxy"].includes(first) || (first === "machine" && second.startsWith("-"));
+  // A process that has outlived its terminal, as after `disown`, gets EIO. These commands print only their progress there.
+  const transfers = ["backup", "copy", "restore", "import"].includes(first) && process.stdout.isTTY;
   // Servers keep running without their output, and other commands exit.
-  if (!serves) process.exit(EXIT.error);
+  if (!serves && !transfers) process.exit(EXIT.error);
 });
+// There is no place to report that the standard error cannot be written, and the exit code still tells the outcome.
+process.stderr.on("error", () => {});
 
 try {
   await main(process.argv.slice(2));

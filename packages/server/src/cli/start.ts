@@ -6,7 +6,7 @@ import { defaultMemoryMib } from "../daemon/default-budget.ts";
 import type { Launcher, LocalCluster, LocalProxy } from "../daemon/index.ts";
 import { socketText } from "../daemon/ports.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
-import { onStopSignals } from "../daemon/stop-signals.ts";
+import { onStopSignals, terminalSignals } from "../daemon/stop-signals.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import type { ClusterFile } from "../planning/index.ts";
 import { PRESET_IGNORED, PRESET_RECOMMENDATION } from "../planning/preset.ts";
@@ -93,7 +93,7 @@ async function supervise(
   let isStopRequested = false;
   onStopSignals(
     process,
-    ["SIGINT", "SIGTERM", "SIGHUP"],
+    ["SIGTERM", ...terminalSignals()],
     () => {
       isStopRequested = true;
       print("Stopping ...");

@@ -28,7 +28,7 @@ import { type LogFormat, type LogLevel, type NodeLog, openNodeLog } from "./node
 import { socketText, usableListenHost, withFreePorts } from "./ports.ts";
 import { followStart, type StartProgress } from "./start-progress.ts";
 import { printError } from "./stderr.ts";
-import { onStopSignals } from "./stop-signals.ts";
+import { onStopSignals, terminalSignals } from "./stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED } from "./supervision.ts";
 import { withTimeout } from "./timeout.ts";
 import { type UserSettings, usersOfSettings } from "./users.ts";
@@ -356,7 +356,7 @@ class NodeLifecycle {
     const reloads = this.#options.tls?.clients !== undefined || this.#options.tls?.peers !== undefined;
     if (reloads) this.#host.on("SIGHUP", () => this.#reload());
     if (!this.#options.supervised) {
-      onStopSignals(source, reloads ? ["SIGTERM", "SIGINT"] : ["SIGTERM", "SIGINT", "SIGHUP"], stop, stopNow);
+      onStopSignals(source, reloads ? ["SIGTERM", "SIGINT"] : ["SIGTERM", ...terminalSignals()], stop, stopNow);
       return;
     }
     onStopSignals(source, ["SIGTERM"], stop, stopNow);

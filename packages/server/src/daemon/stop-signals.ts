@@ -1,9 +1,17 @@
+import { getEnvironmentData } from "node:worker_threads";
 import { SAME_SIGNAL_MS } from "./limits.ts";
 
 /** The subset of `process` that delivers signals. */
 export interface SignalSource {
   on(signal: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown;
 }
+
+/**
+ * Returns the signals by which a terminal stops this process. SIGHUP is not among them under `nohup` or a service
+ * manager, as `bin/hangup.cjs` has found out.
+ */
+export const terminalSignals = (): NodeJS.Signals[] =>
+  getEnvironmentData("sherd is detached from the terminal") === true ? ["SIGINT"] : ["SIGINT", "SIGHUP"];
 
 /**
  * Calls `stop` on the first of the given signals, and `stopNow` on a later one. Signals within SAME_SIGNAL_MS of the

@@ -5,7 +5,7 @@ import { defaultMemoryMib } from "../../daemon/default-budget.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
 import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
 import { checkSharedSettings } from "../../daemon/shared-settings.ts";
-import { onStopSignals } from "../../daemon/stop-signals.ts";
+import { onStopSignals, terminalSignals } from "../../daemon/stop-signals.ts";
 import { NodeTls, tlsSettings } from "../../daemon/tls.ts";
 import { checkHost, checkLabels } from "../../planning/cluster-file.ts";
 import type { TlsLog } from "../../platform/tls/index.ts";
@@ -34,7 +34,7 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   await checkAgentExposure(host, peers !== undefined || values.insecure === true);
   const tls = await NodeTls.open({ peers }, tlsLog);
   // With --stop-nodes and no certificate to reload, closing the terminal stops everything, as with `sherd start`.
-  const stopsOnHangup = options.stopNodes === true && peers === undefined;
+  const stopsOnHangup = options.stopNodes === true && peers === undefined && terminalSignals().includes("SIGHUP");
   if (!stopsOnHangup) reloadOnHangup(tls);
   const machine = await HostAgent.open({
     storage: userPath(options.storage),
@@ -83,8 +83,6 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
 }
 
 function reloadOnHangup(tls: NodeTls): void {
-  // The agent outlives its terminal, and then has no place to report that it cannot write there.
-  process.stderr.on("error", () => {});
   process.on("SIGHUP", () => {
     print(tls.peers === undefined ? "SIGHUP: there is no certificate to reload" : "SIGHUP: reloading the certificate");
     void tls.reload();

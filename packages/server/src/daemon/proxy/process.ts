@@ -8,7 +8,7 @@ import { HEARTBEAT_MS } from "../limits.ts";
 import type { LogFormat } from "../node-log.ts";
 import type { NodeMessage } from "../node-process.ts";
 import { printError, textOf } from "../stderr.ts";
-import { onStopSignals } from "../stop-signals.ts";
+import { onStopSignals, terminalSignals } from "../stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED } from "../supervision.ts";
 import { withTimeout } from "../timeout.ts";
 import { RunningProxy } from "./compose.ts";
@@ -80,7 +80,7 @@ function handleSignals(
     });
   }
   // A terminal sends these to its whole process group. Only the supervisor acts on them, if there is one.
-  const fromTerminal: NodeJS.Signals[] = usesTls ? ["SIGINT"] : ["SIGINT", "SIGHUP"];
+  const fromTerminal: NodeJS.Signals[] = usesTls ? ["SIGINT"] : terminalSignals();
   onStopSignals(
     process,
     supervised ? ["SIGTERM"] : ["SIGTERM", ...fromTerminal],

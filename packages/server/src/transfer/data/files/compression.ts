@@ -82,7 +82,8 @@ const IGNORED_INPUT = /trailing garbage|undecodable data/;
 
 /** A stream through a program. It ends only when the program has succeeded, and destroying it ends the program. */
 function filter(program: string, args: readonly string[]): Duplex {
-  const child = spawn(program, args);
+  // In a session of its own, the program gets no SIGHUP, which would end it despite `nohup`. It ends with its pipes.
+  const child = spawn(program, args, { detached: process.platform !== "win32" });
   const output = new PassThrough();
   let stderr = "";
   const ended = new Promise<Error | undefined>((resolve) => {
