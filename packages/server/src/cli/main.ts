@@ -20,7 +20,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   const [first = "", second = "-"] = process.argv.slice(2);
   const serves = ["start", "node", "proxy"].includes(first) || (first === "machine" && second.startsWith("-"));
   // A process that has outlived its terminal, as after `disown`, gets EIO. These commands print only their progress there.
-  const transfers = ["backup", "copy", "restore", "import"].includes(first) && process.stdout.isTTY;
+  const transfers = ["backup", "copy", "restore", "import"].includes(first) && error.code === "EIO";
   // Servers keep running without their output, and other commands exit.
   if (!serves && !transfers) process.exit(EXIT.error);
 });

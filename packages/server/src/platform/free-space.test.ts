@@ -12,7 +12,7 @@ test("blocks are counted in the fragment size, and not in the transfer size", ()
 });
 
 test.runIf(process.platform === "linux")("if Node reports no fragment size, the system is asked for it", () => {
-  const real = freeBytesOf(tmpdir(), { ...statfsSync(tmpdir()), bavail: 10 });
+  const real = freeBytesOf(tmpdir(), Object.assign(statfsSync(tmpdir()), { bavail: 10 }));
   expect(freeBytesOf(tmpdir(), { bavail: 10, bsize: 64 * MIB })).toBe(real);
   expect(freeBytesOf("/no/such/directory", { bavail: 10, bsize: MIB })).toBe(10 * MIB);
 });
