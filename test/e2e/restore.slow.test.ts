@@ -23,7 +23,7 @@ test("an archive undoes a FLUSHALL, brings back some keys, and names a missing s
 
   // The permissions that the manual lists are enough.
   const manual = readFileSync(new URL("../../docs/run/access-control.md", import.meta.url), "utf8");
-  const rules = /^rcli acl setuser (.*\+sherd\.archive.*)/m.exec(manual)?.[1]?.match(/[^\s'\\]+/g) ?? [];
+  const rules = /^redis-cli acl setuser (.*\+sherd\.archive.*)/m.exec(manual)?.[1]?.match(/[^\s'\\]+/g) ?? [];
   await ask(node, `ACL SETUSER ${rules.join(" ")}`);
   const follow = () => archive.follow("--users", "--user", "backup", "--password", "secret");
   const killed = follow();

@@ -9,10 +9,10 @@ import { ask, dial } from "../harness/users.ts";
 
 const GUIDE = readFileSync(new URL("../../docs/guide/security.md", import.meta.url), "utf8").replaceAll("\\\n", "");
 const [APPLICATION = [], DENY_LIST = []] = Array.from(
-  GUIDE.matchAll(/^rcli acl setuser app (.*)/gm),
+  GUIDE.matchAll(/^redis-cli acl setuser shop (.*)/gm),
   ([, rules = ""]) => rules.match(/[^\s']+/g) ?? [],
 );
-const APP = { username: "app", password: "PASSWORD" };
+const APP = { username: "shop", password: "PASSWORD" };
 
 /**
  * The commands without keys that neither name, count by slot nor change a key. A container stands for all of its
@@ -45,7 +45,7 @@ test("the guide's user runs BullMQ, and with the deny list it finds no other key
   const admin = await dial(cluster, "node-1");
   const connection = { host: cluster.firstNode.host, port: cluster.firstNode.respPort, ...APP };
   const runJob = async (): Promise<unknown> => {
-    const options = { prefix: "app", connection };
+    const options = { prefix: "shop", connection };
     const [queue, events] = [new Queue("mails", options), new QueueEvents("mails", options)];
     const worker = new Worker("mails", async () => "sent", options);
     onTestFinished(async () => void (await Promise.all([worker.close(true), events.close(), queue.close()])));
@@ -54,9 +54,9 @@ test("the guide's user runs BullMQ, and with the deny list it finds no other key
     await Promise.all([worker.close(), events.close(), queue.close()]);
     return result;
   };
-  expect(await ask(admin, "ACL", "SETUSER", "app", ...APPLICATION)).toBe('"OK"');
+  expect(await ask(admin, "ACL", "SETUSER", "shop", ...APPLICATION)).toBe('"OK"');
   expect(await runJob()).toBe("sent");
-  expect(await ask(admin, "ACL", "SETUSER", "app", ...DENY_LIST)).toBe('"OK"');
+  expect(await ask(admin, "ACL", "SETUSER", "shop", ...DENY_LIST)).toBe('"OK"');
   expect(await runJob()).toBe("sent");
   expect(await ask(admin, "ACL", "LOG")).toBe("[]");
 

@@ -168,7 +168,7 @@ test("a backup is verified, rotated and recorded, and restores with its users in
 
   // The rights that the manual lists are enough.
   const manual = readFileSync(new URL("../../docs/run/access-control.md", import.meta.url), "utf8");
-  const rules = /^rcli acl setuser ([^`]*)/m.exec(manual)?.[1]?.match(/[^\s'\\]+/g) ?? [];
+  const rules = /^redis-cli acl setuser ([^`]*)/m.exec(manual)?.[1]?.match(/[^\s'\\]+/g) ?? [];
   expect(await ask(node, "ACL", "SETUSER", ...rules)).toBe('"OK"');
   const limited = await sherd("backup", newDirectory(), "--users", "--user", "backup", "--password", "secret", ...at);
   expect(limited).toMatchObject({ code: 0, output: expect.not.stringContaining("left out") });

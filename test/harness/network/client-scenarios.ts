@@ -169,7 +169,7 @@ export const shardDown: Scenario = {
     }),
 };
 
-/** The rules are those of docs/guide/install.md. */
+/** The rules are those of docs/guide/production.md. */
 export const operatorFirewall: Scenario = {
   async run(lab) {
     const openOnly = (...ports: number[]): void =>
