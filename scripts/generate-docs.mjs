@@ -221,7 +221,7 @@ const CONFIGURATION_INTRODUCTION = [
   "",
   "- [Startup settings](#startup-settings) are read when a process starts.",
   "- [Settings of the cluster](#settings-of-the-cluster) are changed with `CONFIG SET` on any node, for all nodes and permanently.",
-  "- [Settings of a running node](#settings-of-a-running-node) are changed with `CONFIG SET` too, for that node until it stops.",
+  "- [Settings of a running node](#settings-of-a-running-node) are changed with `CONFIG SET` too, for that node until it stops. Each has a startup setting that makes it permanent.",
   "",
   "## Startup settings",
   "",
@@ -295,9 +295,14 @@ function nodeSettingsSection({ live, fixed, inert }) {
     "",
     "## Settings of a running node",
     "",
-    "| name | values | default | description |",
-    "|---|---|---|---|",
-    ...live.map(({ names, values, get, help }) => tableRow([code(names[0]), values, code(get()), help])),
+    "All three commands accept these startup settings. Flags and variables follow the usual pattern, as in `--tcp-keepalive` and `SHERD_TCP_KEEPALIVE`.",
+    "`CONFIG REWRITE` writes no file, but its error lists the startup settings that would keep a node's changes.",
+    "",
+    "| name | startup setting | values | default | description |",
+    "|---|---|---|---|---|",
+    ...live.map(({ names, startupName, values, get, help }) =>
+      tableRow([code(names[0]), code(startupName), values, code(get()), help]),
+    ),
     "",
     "sherd also recognizes the other parameters of Redis 7, so that tools which set them keep working:",
     "",
@@ -316,7 +321,8 @@ export function configurationPage(settings, core) {
   const lines = ["# Configuration", "", GENERATED, "", ...CONFIGURATION_INTRODUCTION];
   for (const group of GROUPS) {
     const names = settingNames().filter((name) => SETTINGS[name].group === group);
-    if (names.length === 0) continue;
+    // The section on a running node lists the parameters.
+    if (names.length === 0 || group === settings.PARAMETERS_GROUP) continue;
     lines.push(
       "",
       `### ${group}`,

@@ -75,7 +75,7 @@ describe.runIf(process.platform === "linux")("after a logout", () => {
   test("`setsid sherd backup --follow` goes on although its terminal is gone", async () => {
     const cluster = await TestCluster.start({ nodes: 1, shards: 1 });
     const { cwd, signal, status } = await logOutFrom([followLine(cluster), ""], "setsid -w");
-    await expect.poll(() => existsSync(join(cwd, "archive")), SLOWLY).toBe(true);
+    await expect.poll(() => status() !== "" || existsSync(join(cwd, "archive")), SLOWLY).toBe(true);
     await settle();
     expect(status()).toBe("");
     signal("SIGTERM");

@@ -42,7 +42,7 @@ function booleansAs(text: string, values: object = read("values.yaml")): string 
 test("the chart knows the type of every setting", () => {
   const typeOf = (setting: Setting): string | null => {
     const { type } = setting;
-    if (type === "integer" || type === "port") return "count";
+    if (type === "integer" || type === "port") return setting.min < 0 ? "threshold" : "count";
     if (type === "boolean") return type;
     if (type === "sockets") return null;
     return type === "choice" && setting.choices?.includes("no") ? "choice" : "text";

@@ -41,3 +41,16 @@ logRequests: boolean
 logLevel: text
 logFormat: text
 searchDefaultDialect: count
+timeout: count
+tcpKeepalive: count
+trackingTableMaxKeys: count
+maxclients: count
+slowlogLogSlowerThan: threshold
+slowlogMaxLen: count
+commandlogRequestLargerThan: threshold
+commandlogLargeRequestMaxLen: count
+commandlogReplyLargerThan: threshold
+commandlogLargeReplyMaxLen: count
+latencyMonitorThreshold: count
+rdbTarget: text
+latencyTrackingInfoPercentiles: text

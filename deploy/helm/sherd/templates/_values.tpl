@@ -79,6 +79,11 @@ YAML has turned `no` into false and 20270101 into a float by now, and a template
 {{- if $digits }}{{ $_ := set .in .key (atoi $digits) }}{{ else }}{{ $_ := unset .in .key }}{{ end -}}
 {{- end -}}
 
+{{/* A whole number, or -1. */}}
+{{- define "sherd.read.threshold" -}}
+{{- if eq (toString .value | trim) "-1" }}{{ $_ := set .in .key -1 }}{{ else }}{{ include "sherd.read.count" . }}{{ end -}}
+{{- end -}}
+
 {{/* A number that may have a fraction, as a string without an exponent. An empty string counts as unset. */}}
 {{- define "sherd.read.decimal" -}}
 {{- $digits := kindIs "string" .value | ternary .value (toJson .value) | trim -}}

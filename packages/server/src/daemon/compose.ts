@@ -140,6 +140,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   // Bind early, so that an address in use is detected before the log and the store are opened.
   const network = await bindNetwork({
     host: given.listenHost,
+    furtherHosts: given.furtherListenHosts,
     port: given.addresses.peerPort,
     log: envOf("peer", env).log,
     tls: tls.peers,

@@ -53,9 +53,9 @@ function grpcOptions(
 }
 
 /** Fits the connections into the limit on open files. */
-function connectionLimits({ logger }: NodeConfig) {
+function connectionLimits({ logger, parameters = [] }: NodeConfig) {
   const { clients, refusals, http } = descriptorShares();
-  if (clients < CONNECTIONS_MAX) {
+  if (clients < Number(new Map(parameters).get("maxclients") ?? CONNECTIONS_MAX)) {
     logger.warn(
       { component: "front" },
       `the limit on open files lowers maxclients to ${clients}; raise it to ${AMPLE_OPEN_FILES} with ulimit -n or LimitNOFILE`,
@@ -80,7 +80,7 @@ const configuredServerInfo = (config: NodeConfig) => ({
   openSentinel: config.openSentinel,
   respPortMode: config.respPortMode,
   closeWhenCutOff: config.closeWhenCutOff,
-  searchDefaultDialect: config.searchDefaultDialect,
+  parameters: config.parameters,
 });
 
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
@@ -92,11 +92,11 @@ export async function openFronts(
   eventLog: EventLog,
   controlFullCompaction: FullCompactionControl,
 ): Promise<Fronts> {
-  const { addresses, logger, budget } = config;
+  const { addresses, logger, budget, furtherListenHosts: furtherHosts = [] } = config;
   const { clientsMax, socketLimit, httpLimit, onError } = connectionLimits(config);
   tls.clients?.queue?.runUnder(node.components.admission);
-  const common = { host: config.listenHost, onError, tls: tls.clients, socketLimit };
-  const at = (port: number): ListenOptions => ({ ...common, port });
+  const common = { onError, tls: tls.clients, socketLimit };
+  const at = (port: number, host = config.listenHost): ListenOptions => ({ ...common, host, port });
   const transfers = nodeTransfers({
     connections: () => connections,
     tls: tls.clients,
@@ -126,31 +126,44 @@ export async function openFronts(
     inspect: () => node.inspect(),
   });
   const browserConsole = openConsole(config, node, connections, grpc, events);
+  const hosts = [config.listenHost, ...furtherHosts];
+  const resp = (port: number, redirect: boolean) =>
+    hosts.map((host) => () => startResp(connections, { ...at(port, host), redirect }));
+  const calls = { ...grpcOptions(config, grpc), access, onDemand: config.temporaryCluster !== undefined, furtherHosts };
+  const routes = {
+    socketLimit: httpLimit,
+    metrics,
+    access,
+    traffic: () => trafficOf(connections, browserConsole.history.minutes),
+    statusOfPeer: peerStatusFetcher(node.components.queries),
+    further: browserConsole.routes,
+  };
+  const starts = [
+    ...resp(addresses.respPort, false),
+    ...resp(addresses.clusterPort, true),
+    () => startGrpc(node, { ...at(addresses.grpcPort), ...calls }),
+    ...hosts.map((host) => () => startHttp(node, { ...at(addresses.httpPort, host), ...routes })),
+  ];
+  return { access, close: await openInOrder(starts, () => browserConsole.close()) };
+}
+
+/** Returns a function that closes all fronts. `beforeClose` also runs if a front cannot be opened. */
+async function openInOrder(
+  starts: readonly (() => Promise<Front>)[],
+  beforeClose: () => void,
+): Promise<() => Promise<void>> {
   const open: Front[] = [];
   const close = async (): Promise<void> => {
-    browserConsole.close();
+    beforeClose();
     await Promise.all(open.map((front) => front.close()));
   };
   try {
-    open.push(await startResp(connections, { ...at(addresses.respPort), redirect: false }));
-    open.push(await startResp(connections, { ...at(addresses.clusterPort), redirect: true }));
-    const onDemand = config.temporaryCluster !== undefined;
-    open.push(await startGrpc(node, { ...at(addresses.grpcPort), ...grpcOptions(config, grpc), access, onDemand }));
-    const http = await startHttp(node, {
-      ...at(addresses.httpPort),
-      socketLimit: httpLimit,
-      metrics,
-      access,
-      traffic: () => trafficOf(connections, browserConsole.history.minutes),
-      statusOfPeer: peerStatusFetcher(node.components.queries),
-      further: browserConsole.routes,
-    });
-    open.push(http);
+    for (const start of starts) open.push(await start());
   } catch (error) {
     await close();
     throw error;
   }
-  return { access, close };
+  return close;
 }
 
 function trafficOf({ commands, proxies }: Connections, minutes: readonly MinuteCounts[]) {

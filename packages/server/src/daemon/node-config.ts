@@ -36,8 +36,8 @@ export interface GivenSettings {
   readonly insecure?: boolean;
   /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
-  /** The dialect of a search that names none. The default is 1. */
-  readonly searchDefaultDialect?: number | undefined;
+  /** The initial values of the parameters of CONFIG SET. */
+  readonly parameters?: readonly (readonly [name: string, value: string])[];
   /** The mode that the RESP port reports. The default is the cluster's setting. */
   readonly respPortMode?: RespPortMode | undefined;
   readonly reportedRole?: ReportedRole | undefined;
@@ -93,6 +93,8 @@ export interface NodeConfig extends GivenSettings {
   readonly addresses: NodeAddresses;
   /** The address to listen on. The ports are those of `addresses`. */
   readonly listenHost: string;
+  /** Further addresses with the same ports. None is more exposed than `listenHost`. */
+  readonly furtherListenHosts?: readonly string[];
   /** The bootstrap plan. Its addresses date from the first start, and are used only if no newer ones are known. */
   readonly plan: ClusterMap;
   /** The path of the cluster file, if this node could bootstrap from it and an operator maintains it. */

@@ -2,7 +2,7 @@ import { type MemoryBudget, MIB, memoryBudget } from "../core/base/index.ts";
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import { defaultMemoryMib } from "./default-budget.ts";
 import type { NodeOptions } from "./node-process.ts";
-import type { SettingValues } from "./settings/index.ts";
+import { initialParameters, type SettingValues } from "./settings/index.ts";
 import { tlsSettings } from "./tls.ts";
 
 /** Converts settings to node options. The caller must have checked that the required settings are present. */
@@ -32,7 +32,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     respPortMode: values.respPortMode,
     walRetentionBytes: values.walRetentionMib === undefined ? undefined : values.walRetentionMib * MIB,
     closeWhenCutOff: values.closeWhenCutOff,
-    searchDefaultDialect: values.searchDefaultDialect,
+    parameters: initialParameters(values),
     debugCommand: values.enableDebugCommand ?? "no",
     console: { mode: values.console ?? "protected", hosts: values.consoleHosts?.match(/[^\s,]+/g) ?? [] },
     stopWaitMs: (values.stopWaitSeconds ?? 0) * 1_000,

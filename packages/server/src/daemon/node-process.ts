@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { type MemoryBudget, SEEDS_MAX, SherdError } from "../core/base/index.ts";
+import { hasPasswords } from "../core/execution/acl/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import {
@@ -23,6 +24,7 @@ import { bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
 import { exitCodeOf } from "./exit-code.ts";
 import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
+import { chooseListenHosts } from "./listen-hosts.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog } from "./node-log.ts";
 import { socketText, usableListenHost, withFreePorts } from "./ports.ts";
@@ -137,7 +139,7 @@ async function run(
     file === undefined || joins ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
   const asked = { ...addressesOf(planned), ...options.addresses };
   // Failed attempts must not raise the boot counter, by which the cluster recognizes an outdated directory.
-  const listenHost = await usableListenHost(options.listenHost ?? asked.host);
+  const [listenHost, ...furtherListenHosts] = await listenHostsOf(options, asked.host, file, users, warnings);
   const [addresses] = (await withFreePorts([asked], listenHost)) as [NodeAddresses];
   const directory = await openDataDirectory(join(options.data, options.name), file, options.name);
   const log = openLog({
@@ -170,6 +172,7 @@ async function run(
     dataDirectory: directory.path,
     addresses,
     listenHost,
+    furtherListenHosts,
     plan: identity.plan,
     seeds: seedsOf(file, options),
     joinState: directory.isNew ? joinState(directory, file, options, lifecycle) : undefined,
@@ -181,6 +184,25 @@ async function run(
   };
   await serve(config, startNode, lifecycle, startedAtMs);
 }
+
+/** Adds to `warnings` if other hosts cannot reach the node. */
+async function listenHostsOf(
+  options: NodeOptions,
+  host: string,
+  file: ClusterFile | undefined,
+  users: NodeConfig["users"],
+  warnings: string[],
+): Promise<readonly [string, ...string[]]> {
+  if (options.listenHost !== undefined) return [await usableListenHost(options.listenHost)];
+  const peers = seedsOf(file, options).map(hostOfSocket);
+  const choice = await chooseListenHosts({ host, peers, tls: options.tls, hasPasswords: hasPasswords(users ?? []) });
+  if (choice.warning !== undefined) warnings.push(choice.warning);
+  const [first, ...others] = choice.hosts;
+  return [await usableListenHost(first), ...others];
+}
+
+/** Strips the port, and the brackets of an IPv6 address. */
+const hostOfSocket = (socket: string): string => socket.replace(/:\d*$/, "").replace(/^\[|\]$/g, "");
 
 function defaultsFromFile(
   { machine, zone, budget, defaultBudget }: NodeOptions,
@@ -212,7 +234,9 @@ async function serve(
   try {
     const node = await startNode(config);
     lifecycle.listens(node);
-    lifecycle.inform(`${config.name} listens: ${describe(config.addresses)}`);
+    const { listenHost, furtherListenHosts: further = [] } = config;
+    const where = further.length === 0 ? "" : `, on ${[listenHost, ...further].join(" and ")}`;
+    lifecycle.inform(`${config.name} listens: ${describe(config.addresses)}${where}`);
     await followStart(node, lifecycle.noteProgress);
   } catch (error) {
     return lifecycle.fatal(error);
@@ -274,10 +298,7 @@ export function checkNodeOptions(options: NodeOptions): void {
       `--seeds lists ${seeds.length} addresses, but the limit is ${SEEDS_MAX}.`,
     );
   }
-  for (const seed of seeds) {
-    // Strip the port, and the brackets of an IPv6 address.
-    checkHost(seed.replace(/:\d*$/, "").replace(/^\[|\]$/g, ""), "--seeds", "reach");
-  }
+  for (const seed of seeds) checkHost(hostOfSocket(seed), "--seeds", "reach");
 }
 
 /**

@@ -3,6 +3,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/agent/index.ts";
 import { defaultMemoryMib } from "../../daemon/default-budget.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
+import { loopbackNameWarning } from "../../daemon/listen-hosts.ts";
 import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
 import { checkSharedSettings } from "../../daemon/shared-settings.ts";
 import { onStopSignals, terminalSignals } from "../../daemon/stop-signals.ts";
@@ -32,6 +33,8 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   checkLabels(values);
   const { peers } = tlsSettings(values);
   await checkAgentExposure(host, peers !== undefined || values.insecure === true);
+  const unreachable = await loopbackNameWarning(host);
+  if (unreachable !== undefined) print(`warning: ${unreachable}`);
   const tls = await NodeTls.open({ peers }, tlsLog);
   // With --stop-nodes and no certificate to reload, closing the terminal stops everything, as with `sherd start`.
   const stopsOnHangup = options.stopNodes === true && peers === undefined && terminalSignals().includes("SIGHUP");

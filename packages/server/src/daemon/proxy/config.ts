@@ -8,6 +8,7 @@ import { addressText, type ClientTls, HOST_DEFAULT } from "../../remote/address.
 import { readClientTls } from "../../remote/client-tls.ts";
 import { parseClusterUrl } from "../../remote/url.ts";
 import { isLoopback } from "../exposure.ts";
+import { loopbackNameWarning } from "../listen-hosts.ts";
 import { type TlsSettings, tlsSettings } from "../tls.ts";
 import { parseClientAddress, parseTcpAddress, reachableHost, type TcpAddress } from "./addresses.ts";
 import { RESERVED_DESCRIPTORS } from "./limits.ts";
@@ -60,6 +61,10 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
   const { standbyUrl, bufferMib, maxPauseSeconds } = settings;
   const listen = ownAddresses(settings, context);
   const ports = [...listen.filter((address) => "port" in address), ...inherited.flatMap(({ tcp }) => tcp ?? [])];
+  for (const { host } of ports) {
+    const unreachable = await loopbackNameWarning(host);
+    if (unreachable !== undefined) context.warn(unreachable);
+  }
   checkUnused(settings, ports.length, listen.length + inherited.length - ports.length, label);
   // A file that is a pipe can be read only once, so both sites share the result.
   let files: ClientTls | undefined;

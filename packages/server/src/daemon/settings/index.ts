@@ -12,6 +12,7 @@
  *
  * This module does not know what the settings do, and does not change them while a node runs.
  */
+export { initialParameters } from "./parameters.ts";
 export { adviceForRedisName } from "./redis-names.ts";
 export {
   CONFIG_VARIABLE,
@@ -32,6 +33,7 @@ export {
   flagUsage,
   GROUPS,
   helpOf,
+  PARAMETERS_GROUP,
   SETTINGS,
   type Setting,
   type SettingName,

@@ -1,4 +1,5 @@
 /** Tells users of Redis what takes the place of its directives. */
+import { PARAMETERS } from "./parameters.ts";
 import { type CommandName, SETTINGS, type SettingName } from "./table.ts";
 
 interface Counterpart {
@@ -23,7 +24,6 @@ const COUNTERPARTS: Readonly<Record<string, Counterpart>> = {
   user: { settings: ["aclFile"], text: " with a file of `user` lines" },
   loglevel: { settings: ["logLevel"] },
   "enable-debug-command": { settings: ["enableDebugCommand"] },
-  "search-default-dialect": { settings: ["searchDefaultDialect"] },
   "cluster-enabled": { settings: ["respPortMode"] },
   "tls-port": { settings: ["tlsCert"], text: ", which switches all client ports to TLS" },
   "tls-cert-file": { settings: ["tlsCert"] },
@@ -32,9 +32,9 @@ const COUNTERPARTS: Readonly<Record<string, Counterpart>> = {
   "tls-auth-clients": { settings: ["tlsClientAuth"] },
   "tls-cluster tls-replication": { settings: ["peerTlsCert"] },
   "maxmemory-policy notify-keyspace-events": { text: "set it once with CONFIG SET, and the cluster stores it" },
-  "timeout tcp-keepalive maxclients slowlog-log-slower-than slowlog-max-len latency-monitor-threshold": {
-    text: "set it with CONFIG SET on each node, after each start",
-  },
+  ...Object.fromEntries(
+    PARAMETERS.map(({ names, startupName }) => [names.join(" "), { settings: [startupName as SettingName] }]),
+  ),
   "save appendonly appendfsync appendfilename dbfilename": {
     text: "remove it, because every write is on disk before its reply",
   },

@@ -178,7 +178,8 @@ export function nodeEnvironment(resolved: Resolved, environment: Environment): R
   for (const { name, value, source } of resolved.all) {
     const setting: Setting = SETTINGS[name];
     if (source.kind === "default" || setting.eachNode === true || !setting.commands.includes("node")) continue;
-    own[variableName(name)] = textOf(value);
+    // An empty variable would count as unset, and the node trims the space.
+    own[variableName(name)] = textOf(value) || " ";
   }
   return own;
 }

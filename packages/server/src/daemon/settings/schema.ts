@@ -42,6 +42,12 @@ function schemaOf(setting: Setting): z.ZodType {
       return listenSchema;
     default: {
       const error = `expected a string of 1 to ${TEXT_CHARACTERS_MAX} characters`;
+      const { problemOf } = setting;
+      // Such a setting decides by itself whether it may be empty.
+      if (problemOf !== undefined)
+        return z
+          .string({ error })
+          .refine((text) => problemOf(text) === undefined, { error: ({ input }) => problemOf(input as string) });
       return z.string({ error }).min(1, { error }).max(TEXT_CHARACTERS_MAX, { error });
     }
   }
@@ -92,7 +98,7 @@ export function fromText(name: SettingName, text: string): Validated {
   // Secrets and paths are not trimmed, because they may start or end with a space.
   if (secret === true || type === "path") return validate(name, text);
   const plain = text.trim();
-  if (type === "integer" || type === "port") return validate(name, /^\d{1,15}$/.test(plain) ? Number(plain) : plain);
+  if (type === "integer" || type === "port") return validate(name, /^-?\d{1,16}$/.test(plain) ? Number(plain) : plain);
   if (type === "boolean") return validate(name, BOOLEANS[plain.toLowerCase()] ?? plain);
   if (type === "sockets") {
     return validate(

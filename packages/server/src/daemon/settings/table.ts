@@ -11,7 +11,8 @@ import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
 import { PRESET_HELP, SHARDS_DEFAULT } from "../../planning/preset.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT } from "../local-cluster.ts";
 import { flagOf, words } from "./names.ts";
-import type { SettingValues } from "./values.ts";
+import { PARAMETERS, type Parameter } from "./parameters.ts";
+import type { ParameterValues, SettingValues } from "./values.ts";
 
 export type SettingName = keyof SettingValues;
 /** The commands that take settings. */
@@ -58,6 +59,8 @@ interface BooleanSetting extends Row<boolean> {
 export interface TextSetting extends Row<string> {
   readonly type: "text" | "path" | "reach" | "listen" | "choice";
   readonly choices?: readonly string[];
+  /** Returns why a `text` is invalid, if it is. */
+  readonly problemOf?: (text: string) => string | undefined;
 }
 /** A list of addresses: comma-separated in a flag or variable, or a YAML list in a file. */
 interface SocketsSetting extends Row<readonly string[]> {
@@ -98,8 +101,41 @@ const pemFile = (help: string, defaultText: string): TextSetting => ({
   defaultText,
 });
 
+export const PARAMETERS_GROUP = "Initial values of CONFIG SET";
+
+function parameterRow(parameter: Parameter): NumberSetting | TextSetting {
+  const { range, choices } = parameter;
+  // The manual's sentences become a line of `--help`.
+  const help = parameter.help
+    .replace(/\[(.*?)\]\(.*?\)/g, "$1")
+    .replace(/(^|\. )./g, (start) => start.replace(".", ";").toLowerCase())
+    .replace(/\.$/, "");
+  const common = { group: PARAMETERS_GROUP, help, commands: NODES_AND_SUPERVISORS } as const;
+  const initial = parameter.get() as string;
+  if (range !== undefined)
+    return { ...common, type: "integer", min: range[0], max: range[1], default: Number(initial) };
+  if (choices !== undefined) return { ...common, type: "choice", choices, default: initial };
+  const problemOf = (text: string): string | undefined =>
+    typeof parameter.accept(text) === "string" ? `expected ${parameter.values}` : undefined;
+  return { ...common, type: "text", problemOf, default: initial };
+}
+
+/** Two names of one parameter share a row. A test compares the result with `ParameterValues`. */
+const parameterRows = () =>
+  Object.fromEntries(PARAMETERS.map((parameter) => [parameter.startupName, parameterRow(parameter)])) as {
+    readonly [Name in keyof ParameterValues]-?: SettingOf<NonNullable<ParameterValues[Name]>>;
+  };
+
 /** The headings of docs/run/configuration.md, in order. */
-export const GROUPS = ["Cluster", "Addresses", "Memory", "gRPC", "Security", "Logs"] as const;
+export const GROUPS = [
+  "Cluster",
+  "Addresses",
+  "Memory",
+  "gRPC",
+  "Security",
+  "Logs",
+  "Initial values of CONFIG SET",
+] as const;
 
 export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable<SettingValues[Name]>> } = {
   cluster: {
@@ -173,15 +209,6 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     help: "while the node reaches no shard's leader, close the connections that need one, so that their clients reconnect to another node",
     commands: NODES_AND_SUPERVISORS,
     defaultText: "the cluster's setting, which is false without a preset",
-  },
-  searchDefaultDialect: {
-    type: "integer",
-    group: "Cluster",
-    help: "the dialect of a search without the option DIALECT; give all nodes the same",
-    commands: NODES_AND_SUPERVISORS,
-    min: 1,
-    max: 2,
-    default: 1,
   },
   data: {
     type: "path",
@@ -423,6 +450,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     choices: ["text", "json"],
     default: "text",
   },
+  ...parameterRows(),
 };
 
 export const settingNames = (command?: CommandName): SettingName[] =>

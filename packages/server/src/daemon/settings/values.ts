@@ -1,5 +1,23 @@
+/** The initial values of the parameters of CONFIG SET. Each has its parameter's name in camel case, and its unit. */
+export interface ParameterValues {
+  readonly timeout?: number;
+  readonly tcpKeepalive?: number;
+  readonly trackingTableMaxKeys?: number;
+  readonly maxclients?: number;
+  readonly slowlogLogSlowerThan?: number;
+  readonly slowlogMaxLen?: number;
+  readonly commandlogRequestLargerThan?: number;
+  readonly commandlogLargeRequestMaxLen?: number;
+  readonly commandlogReplyLargerThan?: number;
+  readonly commandlogLargeReplyMaxLen?: number;
+  readonly latencyMonitorThreshold?: number;
+  readonly searchDefaultDialect?: number;
+  readonly rdbTarget?: "any" | "redis" | "valkey";
+  readonly latencyTrackingInfoPercentiles?: string;
+}
+
 /** The type of each setting's value. `SETTINGS` has a row for each property. */
-export interface SettingValues {
+export interface SettingValues extends ParameterValues {
   readonly cluster?: string;
   readonly name?: string;
   readonly zone?: string;
@@ -8,7 +26,6 @@ export interface SettingValues {
   readonly joinToken?: string;
   readonly stopWaitSeconds?: number;
   readonly closeWhenCutOff?: boolean;
-  readonly searchDefaultDialect?: number;
   readonly data?: string;
   readonly preset?: "redis";
   readonly nodes?: number;

@@ -7,6 +7,8 @@ import type { GrpcServer, GrpcServerOptions } from "./server.ts";
 export interface GrpcOptions extends ListenOptions, GrpcServerOptions {
   /** Loads the server only when the first client connects, which shortens the start. */
   readonly onDemand?: boolean;
+  /** Further addresses with the same port. One server handles them all, so that its limits hold for the node. */
+  readonly furtherHosts?: readonly string[];
 }
 
 /** Loads the server's code and libraries, which blocks the event loop for tens of milliseconds. */
@@ -23,21 +25,26 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     server = await loading;
     if (!socket.destroyed) server.accept(socket);
   };
-  const sockets = socketServer(options, "gRPC", { noDelay: true, ALPNProtocols: ["h2"] }, (socket) => {
+  const accept = (socket: Socket): void => {
     if (server === undefined) void acceptWhenLoaded(socket);
     else server.accept(socket);
-  });
-  sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;
-  const closeServer = async (): Promise<void> => (server ?? (await loading))?.close();
-  const port = await listen(sockets.server, "gRPC", options).catch(async (error: unknown) => {
-    await closeServer();
-    throw error;
-  });
-  return {
-    host: options.host,
-    port,
-    close: async () => void (await Promise.all([closeServer(), closeSockets(sockets)])),
   };
+  const listeners: SocketServer[] = [];
+  const closeServer = async (): Promise<void> => (server ?? (await loading))?.close();
+  const close = async (): Promise<void> => void (await Promise.all([closeServer(), ...listeners.map(closeSockets)]));
+  let { port } = options;
+  try {
+    for (const host of [options.host, ...(options.furtherHosts ?? [])]) {
+      const sockets = socketServer(options, "gRPC", { noDelay: true, ALPNProtocols: ["h2"] }, accept);
+      sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;
+      listeners.push(sockets);
+      port = await listen(sockets.server, "gRPC", { ...options, host, port });
+    }
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { host: options.host, port, close };
 }
 
 /** grpc-js closes the established connections. */

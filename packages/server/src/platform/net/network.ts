@@ -8,6 +8,8 @@ import { isTlsFailure, NodeConnection, type Opening } from "./connection.ts";
 
 export interface PlatformNetworkOptions {
   readonly host: string;
+  /** Further addresses on which the same port is bound. */
+  readonly furtherHosts?: readonly string[] | undefined;
   /** With 0, the operating system chooses the port: see `PlatformNetwork.port`. */
   readonly port: number;
   readonly log: Env["log"];
@@ -25,13 +27,19 @@ export interface PlatformNetwork extends Network {
 /** Binds a node's peer address. Rejects with SHERD_ADDRESS_IN_USE or SHERD_CONFIG_INVALID. */
 export async function bindNetwork(options: PlatformNetworkOptions): Promise<PlatformNetwork> {
   const network = new NodeNetwork(options.log, options.tls);
-  await network.bind(options.host, options.port);
+  try {
+    for (const host of [options.host, ...(options.furtherHosts ?? [])])
+      await network.bind(host, network.port || options.port);
+  } catch (error) {
+    await network.close();
+    throw error;
+  }
   return network;
 }
 
 class NodeNetwork implements PlatformNetwork {
-  readonly #server: Server;
-  readonly #endHandshakes: () => void;
+  readonly #listeners: { readonly server: Server; endHandshakes(): void }[] = [];
+  readonly #log: Env["log"];
   readonly #tls: TlsIdentity | undefined;
   readonly #failures: RateLimitedLog;
   readonly #sockets = new Set<Socket>();
@@ -40,7 +48,12 @@ class NodeNetwork implements PlatformNetwork {
 
   constructor(log: Env["log"], tls: TlsIdentity | undefined) {
     this.#tls = tls;
+    this.#log = log;
     this.#failures = new RateLimitedLog({ log });
+  }
+
+  #newServer(): Server {
+    const tls = this.#tls;
     // Half-open sockets stay disabled: closing one direction closes the connection.
     const options = { noDelay: true };
     const onSocket = (socket: Socket): void => {
@@ -58,11 +71,11 @@ class NodeNetwork implements PlatformNetwork {
       const message = `the peer port has refused a connection, because ${server.maxConnections} are open; if nodes need them, raise the limit on open files`;
       this.#failures.log(performance.now(), "warn", "drop", message, {});
     });
-    this.#server = server;
-    this.#endHandshakes = endHandshakes;
-    this.#server.on("error", (error) => {
-      log("warn", "a peer connection could not be accepted", { error: error.message });
+    server.on("error", (error) => {
+      this.#log("warn", "a peer connection could not be accepted", { error: error.message });
     });
+    this.#listeners.push({ server, endHandshakes });
+    return server;
   }
 
   get port(): number {
@@ -70,6 +83,7 @@ class NodeNetwork implements PlatformNetwork {
   }
 
   bind(host: string, port: number): Promise<void> {
+    const server = this.#newServer();
     return new Promise((resolve, reject) => {
       const onError = (error: NodeJS.ErrnoException): void => {
         const code = error.code === "EADDRINUSE" ? "SHERD_ADDRESS_IN_USE" : "SHERD_CONFIG_INVALID";
@@ -77,10 +91,10 @@ class NodeNetwork implements PlatformNetwork {
           new SherdError(code, `The peer address ${host}:${port} cannot be bound (${error.code}).`, { cause: error }),
         );
       };
-      this.#server.once("error", onError);
-      this.#server.listen(port, host, () => {
-        this.#server.off("error", onError);
-        this.#port = (this.#server.address() as AddressInfo).port;
+      server.once("error", onError);
+      server.listen(port, host, () => {
+        server.off("error", onError);
+        this.#port = (server.address() as AddressInfo).port;
         resolve();
       });
     });
@@ -105,12 +119,10 @@ class NodeNetwork implements PlatformNetwork {
     return this.#open(socket, "secureConnect", () => handler, remote);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
-    this.#endHandshakes();
-    return new Promise((resolve) => {
-      this.#server.close(() => resolve());
-    });
+    for (const listener of this.#listeners) listener.endHandshakes();
+    await Promise.all(this.#listeners.map(({ server }) => new Promise((resolve) => server.close(resolve))));
   }
 
   #open(

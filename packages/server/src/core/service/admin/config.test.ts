@@ -122,6 +122,8 @@ test("maxclients takes effect immediately", () => {
 test("CONFIG REWRITE and HELP", () => {
   const { client } = world();
   expect(client.ask("CONFIG", "REWRITE")).toMatch(/^-ERR The server is running without a config file/);
+  client.ask("CONFIG", "SET", "tcp-keepalive", "17");
+  expect(client.ask("CONFIG", "REWRITE")).toMatch(/into its configuration file: .*tcpKeepalive: 17/);
   expect(client.ask("CONFIG", "HELP")).toContain("RESETSTAT");
   expect(client.ask("CONFIG", "foo")).toBe("-ERR unknown subcommand 'foo'. Try CONFIG HELP.");
 });

@@ -69,10 +69,18 @@ export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => (
     sources.sinceReset.reset(sources.clients.counts);
     return OK;
   },
-  "config|rewrite": () =>
-    err(
-      "The server is running without a config file that it could rewrite. Settings of the cluster are permanent " +
-        "without it. Set those of one node, such as timeout, again after each start (docs/run/configuration.md)",
-    ),
+  "config|rewrite": () => rewriteError(sources.settings.unsavedLines()),
   "config|set": (args, client) => set(args, client, sources),
 });
+
+/** Clients recognize the first words, which are those of Redis. */
+function rewriteError(lines: readonly string[]): Reply {
+  const advice =
+    lines.length === 0
+      ? "This node has no other change that a restart would undo"
+      : `To keep this node's changes, put these settings into its configuration file: ${lines.join(", ")}`;
+  return err(
+    "The server is running without a config file that it could rewrite. Settings of the cluster are permanent " +
+      `without it. ${advice} (docs/run/configuration.md)`,
+  );
+}

@@ -64,8 +64,8 @@ export interface ServerInfo {
   readonly reportedRole?: ReportedRole | undefined;
   /** Whether clients may use this node as a sentinel without logging in. */
   readonly openSentinel?: boolean | undefined;
-  /** The value of `search-default-dialect` at the start. */
-  readonly searchDefaultDialect?: number | undefined;
+  /** The initial values of the parameters of CONFIG SET. They must be valid. */
+  readonly parameters?: readonly (readonly [name: string, value: string])[] | undefined;
   /** The highest `maxclients` that the limit on open files allows. */
   readonly clientsMax?: number;
   /** Undefined where the node has no real sockets, as in the simulator. */

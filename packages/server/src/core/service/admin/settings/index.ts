@@ -3,9 +3,9 @@
  *
  * Invariants
  * - CONFIG SET applies all of its values or none. The settings of the cluster are stored in the cluster map. All
- *   others apply to this node only, until it stops.
+ *   others apply to this node only, until it stops. Each of those that has an effect names its startup setting.
  * - A setting that has no effect in sherd is either stored or rejected with a reason. It is never silently dropped.
  *
  * It does not: handle the settings that a node is started with (`daemon/settings` does).
  */
-export { CONNECTIONS_MAX, Settings } from "./settings.ts";
+export { CONNECTIONS_MAX, type LiveSetting, Settings } from "./settings.ts";

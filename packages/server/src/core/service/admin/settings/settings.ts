@@ -1,4 +1,4 @@
-import { type Glob } from "../../../base/index.ts";
+import { assert, type Glob } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
 import { type ClusterSettings, EVENT_CLASSES, parseClusterSetting } from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
@@ -25,8 +25,7 @@ const NUMBER_HELP = {
   largeRequestLogLength: "The entries that the log of large requests keeps.",
   largeReplyLogLength: "The entries that the log of large replies keeps.",
   latencyThresholdMs: "The latency monitor records events of at least this many milliseconds. 0 disables it.",
-  searchDialect:
-    "The dialect of a search without the option `DIALECT`. At a start, it is that of `searchDefaultDialect`.",
+  searchDialect: "The dialect of a search without the option `DIALECT`. Give all nodes the same.",
 };
 type NumberField = keyof typeof NUMBER_HELP;
 
@@ -34,7 +33,15 @@ type NumberField = keyof typeof NUMBER_HELP;
 export interface LiveSetting extends Setting {
   readonly values: string;
   readonly help: string;
+  /** The startup setting that gives it its initial value. `daemon/settings` derives that setting from this one. */
+  readonly startupName: string;
+  readonly range?: readonly [least: number, most: number];
+  readonly choices?: readonly string[];
 }
+
+type Pairs = readonly (readonly [name: string, value: string])[];
+
+const camelCase = (name: string): string => name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
 
 /** The validated values of one CONFIG SET. */
 export interface SettingsChange {
@@ -66,6 +73,7 @@ export class Settings {
   percentiles: readonly number[] = [50, 99, 99.9];
   rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
+  #linesAtStart: ReadonlySet<string>;
 
   /** The arguments are fixed at the start. CONFIG SET cannot raise `maxclients` above `clientsMax`. */
   constructor(directory: string, debugCommand: string, clientsMax: number = CONNECTIONS_MAX) {
@@ -73,6 +81,30 @@ export class Settings {
     const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...inertSettings()];
     const named = all.flatMap((setting) => setting.names.map((name) => [name, setting] as const));
     this.#byName = new Map(named.sort(([left], [right]) => (left < right ? -1 : 1)));
+    this.#linesAtStart = this.#lines();
+  }
+
+  /** Applies the node's startup settings, which must be valid. The limit on open files still caps `maxclients`. */
+  start(pairs: Pairs): void {
+    const capped = (value: string): string => String(Math.min(Number(value), this.clientsMax));
+    this.apply(pairs.map(([name, value]) => [name, name === "maxclients" ? capped(value) : value]));
+    this.#linesAtStart = this.#lines();
+  }
+
+  /** Sets values of this node that are known to be valid. */
+  apply(pairs: Pairs): void {
+    const change = this.prepare(pairs);
+    assert(typeof change !== "string", "a startup setting is valid for CONFIG SET");
+    for (const apply of change.local) apply();
+  }
+
+  /** Returns the lines that the configuration file needs to keep what CONFIG SET has changed since the start. */
+  unsavedLines(): string[] {
+    return [...this.#lines()].filter((line) => !this.#linesAtStart.has(line));
+  }
+
+  #lines(): Set<string> {
+    return new Set(this.#live().map((setting) => `${setting.startupName}: ${setting.get() || '""'}`));
   }
 
   /** Returns the settings whose name matches one of the patterns, sorted by name. */
@@ -87,7 +119,7 @@ export class Settings {
   }
 
   /** Validates the values without changing anything. Returns the error for the first invalid one. */
-  prepare(pairs: readonly (readonly [name: string, value: string])[], isUpgraded = true): Problem | SettingsChange {
+  prepare(pairs: Pairs, isUpgraded = true): Problem | SettingsChange {
     const local: (() => void)[] = [];
     let cluster: Partial<ClusterSettings> | undefined;
     const seen = new Set<string>();
@@ -116,12 +148,24 @@ export class Settings {
 
   /** Returns the settings of each kind with their defaults, for the manual. */
   static describe(): { live: LiveSetting[]; fixed: Setting[]; inert: Setting[] } {
-    return { live: new Settings("", "").#live(), fixed: fixedSettings("", ""), inert: inertSettings() };
+    return { live: Settings.live(), fixed: fixedSettings("", ""), inert: inertSettings() };
+  }
+
+  /** Returns the settings that take effect, with their defaults. */
+  static live(): LiveSetting[] {
+    return new Settings("", "").#live();
   }
 
   #live(): LiveSetting[] {
-    const number = (name: string, [least, most]: readonly [number, number], field: NumberField): LiveSetting => ({
+    const number = (
+      name: string,
+      [least, most]: readonly [number, number],
+      field: NumberField,
+      sameAs = name,
+    ): LiveSetting => ({
       names: [name],
+      startupName: camelCase(sameAs),
+      range: [least, most],
       values: most === Number.MAX_SAFE_INTEGER ? `${least} or more` : `${least} to ${most}`,
       help: NUMBER_HELP[field],
       get: () => String(this[field]),
@@ -137,8 +181,8 @@ export class Settings {
       number("maxclients", [1, this.clientsMax], "clientsMax"),
       number("slowlog-log-slower-than", threshold, "slowlogSlowerThanUs"),
       number("slowlog-max-len", length, "slowlogLength"),
-      number("commandlog-execution-slower-than", threshold, "slowlogSlowerThanUs"),
-      number("commandlog-slow-execution-max-len", length, "slowlogLength"),
+      number("commandlog-execution-slower-than", threshold, "slowlogSlowerThanUs", "slowlog-log-slower-than"),
+      number("commandlog-slow-execution-max-len", length, "slowlogLength", "slowlog-max-len"),
       number("commandlog-request-larger-than", threshold, "largeRequestBytes"),
       number("commandlog-large-request-max-len", length, "largeRequestLogLength"),
       number("commandlog-reply-larger-than", threshold, "largeReplyBytes"),
@@ -147,6 +191,8 @@ export class Settings {
       number("search-default-dialect", [1, 2], "searchDialect"),
       {
         names: ["rdb-target"],
+        startupName: "rdbTarget",
+        choices: RDB_TARGETS,
         values: RDB_TARGETS.join(", "),
         help: "The servers that must be able to load the [RDB file](data.md#write-an-rdb-file) that `SYNC` sends.",
         get: () => this.rdbTarget,
@@ -158,7 +204,8 @@ export class Settings {
       },
       {
         names: ["latency-tracking-info-percentiles"],
-        values: `up to ${PERCENTILES_MAX} numbers`,
+        startupName: "latencyTrackingInfoPercentiles",
+        values: `up to ${PERCENTILES_MAX} numbers from 0 to 100`,
         help: "The percentiles that `INFO latencystats` shows.",
         get: () => this.percentiles.join(" "),
         accept: (text) => {

@@ -117,7 +117,7 @@ export class SharedState {
     node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets, serverInfo.configuredUsers);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
-    this.settings.searchDialect = serverInfo.searchDefaultDialect ?? 1;
+    this.settings.start(serverInfo.parameters ?? []);
     const clockMs = (): number => serverInfo.uptimeMs();
     this.pubsub = new PubSub(node, this.budget.outputBytes, () => this.serverInfo.respPortMode === "single", clockMs);
     this.monitors = new Monitors(this.pubsub);

@@ -103,7 +103,7 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
       {
         name: "config|rewrite",
         syntax: "CONFIG REWRITE",
-        summary: "Returns an error. Put permanent settings into the node's flags or configuration file.",
+        summary: "Returns an error that lists what the node's configuration file needs to keep the changes.",
         since: "2.8.0",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
