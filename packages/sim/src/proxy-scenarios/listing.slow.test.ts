@@ -73,13 +73,13 @@ test("a proxy without a password is listed once a client has logged in, whatever
   for (const host of site.hosts) expect(site.direct(host).ask("AUTH admin", "ACL LOG")).toEqual(["OK", "[]"]);
 });
 
-test("earlier nodes get no report, and earlier proxies are counted by address until they are upgraded", () => {
+test("earlier nodes get no report, and earlier proxies have one row for each address until they are upgraded", () => {
   const site = new ProxiedSite(3);
   hideReports(site);
   const runs = [new ProxyScenario(site), new ProxyScenario(site)];
   for (const run of runs) for (const key of ["a", "b", "c"]) run.connect().ask(`SET ${key} 1`, `GET ${key}`);
   const unknown = { id: expect.any(String), address: "10.0.0.7", isConnected: true, heardAgoMs: expect.any(Number) };
-  expect(listed(site)).toEqual([unknown, unknown]);
+  expect(listed(site)).toEqual([unknown]);
   expect(site.wires.filter(({ sent }) => sent.includes("uptimeMs"))).toEqual([]);
   for (const run of runs) run.close();
   expect(listed(site)).toEqual([{ ...unknown, isConnected: false }]);

@@ -18,7 +18,7 @@ const proxy = (host: string, fields: Partial<KnownProxy> = {}): KnownProxy => ({
 });
 
 test("the table has the newest report of each proxy, as plain text", () => {
-  const old = { id: "10.0.0.9#1", address: "10.0.0.9", isConnected: true, heardAgoMs: 2_000 };
+  const old = { id: "10.0.0.9", address: "10.0.0.9", isConnected: true, heardAgoMs: 2_000 };
   const first = [proxy("web", { clients: 1, heardAgoMs: 200 }), proxy("\u001b[2J"), old];
   const second = [
     proxy("web", { clients: 1_200, timedOut: 3, timedOutAgoMs: 240_000, isConnected: false }),

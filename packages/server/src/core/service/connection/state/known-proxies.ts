@@ -64,8 +64,8 @@ function parseReport(bytes: Uint8Array): ProxyReport | undefined {
   };
 }
 
-/** Proxies without a report are numbered by address, so that those which probe several nodes still count once. */
-const idOf = ({ report, address }: Heard, number: number): string => report?.id ?? `${address}#${number}`;
+/** Proxies without a report count as one for each address, because one of 0.9.0 has several probes on a node. */
+const idOf = ({ report, address }: Heard): string => report?.id ?? address;
 
 /** Connected proxies come first, and among them those whose clients have timed out. */
 const urgencyOf = ({ isConnected, timedOut = 0 }: KnownProxy): number => 2 * Number(isConnected) + Number(timedOut > 0);
@@ -98,7 +98,7 @@ export class KnownProxies {
     const heard = this.#open.get(client);
     this.#open.delete(client);
     if (heard === undefined) return;
-    const id = idOf(heard, 1);
+    const id = idOf(heard);
     if (heard.atMs < (this.#closed.get(id)?.atMs ?? heard.atMs)) return;
     this.#closed.delete(id);
     this.#closed.set(id, heard);
@@ -108,23 +108,17 @@ export class KnownProxies {
   list(): ProxyList {
     const { nowMs } = this.#clock;
     const byId = new Map<string, KnownProxy>();
-    const add = (id: string, { address, report, atMs }: Heard, isOpen: boolean): void => {
-      const heardAgoMs = Math.round(nowMs - atMs);
-      const isConnected = isOpen && heardAgoMs < PROXY_SILENCE_MS_MAX;
+    const add = (heard: Heard, isOpen: boolean): void => {
+      const id = idOf(heard);
+      const heardAgoMs = Math.round(nowMs - heard.atMs);
+      if (heardAgoMs >= PROXY_LISTED_MS) return;
       const other = byId.get(id);
-      if (heardAgoMs >= PROXY_LISTED_MS || (other && (other.isConnected || other.heardAgoMs <= heardAgoMs))) return;
-      byId.set(id, { ...report, id, address, isConnected, heardAgoMs });
+      const isConnected = other?.isConnected === true || (isOpen && heardAgoMs < PROXY_SILENCE_MS_MAX);
+      if (other !== undefined && other.heardAgoMs <= heardAgoMs) byId.set(id, { ...other, isConnected });
+      else byId.set(id, { ...heard.report, id, address: heard.address, isConnected, heardAgoMs });
     };
-    const numbers = new Map<string, number>();
-    const newestFirst = [...this.#open.values()].flatMap((heard) => heard ?? []).sort((a, b) => b.atMs - a.atMs);
-    for (const heard of newestFirst) {
-      // A silent connection may be one that its proxy has replaced, so it gets no number of its own.
-      const isCounted = heard.report === undefined && nowMs - heard.atMs < PROXY_SILENCE_MS_MAX;
-      const number = isCounted ? (numbers.get(heard.address) ?? 0) + 1 : 1;
-      if (isCounted) numbers.set(heard.address, number);
-      add(idOf(heard, number), heard, true);
-    }
-    for (const [id, heard] of this.#closed) add(id, heard, false);
+    for (const heard of this.#open.values()) if (heard !== undefined) add(heard, true);
+    for (const heard of this.#closed.values()) add(heard, false);
     const all = [...byId.values()].sort((left, right) => urgencyOf(right) - urgencyOf(left));
     return { list: all.slice(0, PROXIES_MAX), omitted: Math.max(0, all.length - PROXIES_MAX) };
   }
