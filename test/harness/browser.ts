@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { expect, onTestFinished } from "vitest";
 
-const CHROMIUM = process.env["SHERD_CHROMIUM"] ?? "/usr/bin/chromium";
+export const CHROMIUM: string = process.env["SHERD_CHROMIUM"] ?? "/usr/bin/chromium";
 const SCREENSHOTS = process.env["SHERD_SCREENSHOTS"];
 const WIDE = { width: 1280, height: 800 };
 const NARROW = { width: 390, height: 780 };
 const WAIT_MS = 30_000;
 
-export function launchChromium(): Promise<Browser> {
+export function launchChromium(executablePath: string = CHROMIUM): Promise<Browser> {
   if (!existsSync(CHROMIUM))
     throw new Error(`${CHROMIUM} is missing: install Debian's chromium, or set SHERD_CHROMIUM.`);
-  return chromium.launch({ executablePath: CHROMIUM, args: ["--disable-background-networking"] });
+  return chromium.launch({ executablePath, args: ["--disable-background-networking"] });
 }
 
 /**

@@ -26,6 +26,10 @@ interface GrpcSettings {
 
 /** The settings that pass unchanged from the options to the node. */
 export interface GivenSettings {
+  /** These three are described in `NodeOptions`. */
+  readonly clusterFile?: string | undefined;
+  readonly supervised?: boolean;
+  readonly patient?: boolean;
   /** Nodes of one zone may fail together. */
   readonly zone?: string | undefined;
   /** Nodes of one machine fail together. */
@@ -97,8 +101,6 @@ export interface NodeConfig extends GivenSettings {
   readonly furtherListenHosts?: readonly string[];
   /** The bootstrap plan. Its addresses date from the first start, and are used only if no newer ones are known. */
   readonly plan: ClusterMap;
-  /** The path of the cluster file, if this node could bootstrap from it and an operator maintains it. */
-  readonly operatorClusterFile?: string | undefined;
   /** The peer addresses at which other nodes may be found, as `host:port` or `[host]:port`. */
   readonly seeds: readonly string[];
   /** Set if the directory is new. The node then sends join requests before it opens its storage. */

@@ -1,4 +1,5 @@
 import { stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import { type Access, DEFAULT_USER, needsNoPassword } from "../core/execution/acl/index.ts";
 import type { NodeApi, SetupStatus } from "../core/node/index.ts";
@@ -13,6 +14,7 @@ export class SetupWatch {
   readonly #config: NodeConfig;
   readonly #node: Pick<NodeApi, "map">;
   readonly #tls: Pick<NodeTls, "clients">;
+  readonly #path: string | undefined;
   #listensOnLoopback: boolean | undefined;
   #resolved: { readonly hosts: string; readonly areLoopback: boolean } | undefined;
   #file: { readonly signature?: string; readonly state: SetupStatus["clusterFile"] } | undefined;
@@ -22,6 +24,7 @@ export class SetupWatch {
     this.#config = config;
     this.#node = node;
     this.#tls = tls;
+    this.#path = operatorFileOf(config);
   }
 
   /** Only one poll runs at a time, because a disk or a resolver that hangs occupies a thread of the pool. */
@@ -30,7 +33,7 @@ export class SetupWatch {
     this.#isPolling = true;
     this.#listensOnLoopback ??= await isLoopback(this.#config.listenHost);
     await this.#resolveHosts();
-    const path = this.#config.operatorClusterFile;
+    const path = this.#path;
     if (path !== undefined && this.#resolved?.areLoopback === false) await this.#readFile(path);
     this.#isPolling = false;
   }
@@ -71,16 +74,26 @@ export class SetupWatch {
     const signature = stats && `${stats.ino}:${stats.size}:${stats.ctimeNs}`;
     if (signature === undefined) this.#file = { state: "unreadable" };
     else if (signature !== this.#file?.signature) {
-      const state = stateOfFile(path);
+      const state = stateOfFile(path, this.#config.name);
       this.#file = state === "unreadable" ? { state } : { signature, state };
     }
   }
 }
 
+/** `sherd start`, host agents and embedding generate a cluster file beside the data, so the two are lost together. */
+function operatorFileOf({ clusterFile, dataDirectory, supervised, patient }: NodeConfig): string | undefined {
+  if (clusterFile === undefined) return undefined;
+  const path = resolve(clusterFile);
+  const isGenerated = supervised === true && (patient === true || dirname(path) === dirname(dataDirectory));
+  return isGenerated ? undefined : path;
+}
+
 /** A membership marker does not count, because it is lost together with the data. */
-function stateOfFile(path: string): SetupStatus["clusterFile"] {
+function stateOfFile(path: string, node: string): SetupStatus["clusterFile"] {
   try {
     const { begun, nodes } = readClusterFile(path);
+    // A node that has joined by a token cannot bootstrap from a file that does not list it.
+    if (!nodes.some(({ name }) => name === node)) return undefined;
     return begun === true || nodes.some(({ joined }) => joined === true) ? "begun" : "not-begun";
   } catch (error) {
     if (error instanceof SherdError) return "unreadable";
