@@ -1,0 +1,167 @@
+/** The installer of `sherd init`, with a program that only sleeps in place of sherd. */
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { addClient, addHost, createSetup, parseHosts, renewSetup } from "../../packages/server/src/setup/index.ts";
+import { FakeHost } from "../harness/fake-host.ts";
+
+const SHERD = '#!/bin/sh\n[ "$1" = --version ] || [ -n "${FAKE_EXIT-}" ] || exec /bin/sleep 300\n';
+
+async function prepare() {
+  const top = mkdtempSync(join(tmpdir(), "sherd-installer-"));
+  writeFileSync(join(top, "sherd program"), SHERD, { mode: 0o700 });
+  const host = new FakeHost(join(top, "host"), join(top, "sherd program"));
+  onTestFinished(async () => {
+    await host.stop();
+    rmSync(top, { recursive: true });
+  });
+  const contextOf = (name: string) => ({ directory: join(top, name), nowMs: Date.now(), warn: () => {} });
+  const create = (name: string) =>
+    createSetup(contextOf(name), parseHosts("a=127.0.0.1,b=127.0.0.2,c=127.0.0.3", ""), {
+      location: "/srv/my backups",
+      variables: {},
+    });
+  const { setup } = await create("setup");
+  const folder = (...names: string[]): string => join(setup.directory, ...names);
+  const permit = host.path(`var/lib/sherd/new-cluster-${setup.cluster.cluster}`);
+  const becomeMember = (): void => {
+    mkdirSync(host.path("var/lib/sherd/a"), { recursive: true });
+    writeFileSync(host.path("var/lib/sherd/a/bootstrapped"), "");
+  };
+  return { top, host, context: contextOf("setup"), create, folder, permit, becomeMember };
+}
+type Prepared = Awaited<ReturnType<typeof prepare>>;
+
+describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000 }, () => {
+  test.for(["systemd", "compose"])("restarts only what has changed, with %s", async (supervisor) => {
+    const flags = supervisor === "compose" ? ["--compose"] : [];
+    const { host, context, folder, permit, becomeMember } = await prepare();
+    const first = await host.install(folder("a"), ["--new-cluster", ...flags]);
+    expect(first).toMatchObject({ code: 0, started: ["sherd", "sherd-archive"] });
+    expect(first.output).toContain("sherd is running.\nsherd-archive is running.\n");
+    expect(existsSync(permit)).toBe(true);
+    expect(await host.install(folder("app"), flags)).toMatchObject({ code: 0, started: ["sherd-proxy"] });
+    for (const name of readdirSync(host.path("etc/sherd")))
+      expect([name, statSync(host.path(`etc/sherd/${name}`)).mode & 0o077]).toEqual([name, 0]);
+
+    becomeMember();
+    const certificate = host.read("etc/sherd/node.pem");
+    await renewSetup(context);
+    expect(await host.install(folder("a"), ["--new-cluster"])).toMatchObject({ code: 0, started: [] });
+    expect(await host.install(folder("app"))).toMatchObject({ code: 0, started: [] });
+    expect(host.read("etc/sherd/node.pem")).not.toBe(certificate);
+    expect(existsSync(permit)).toBe(false);
+
+    await addHost(context, { name: "d", host: "127.0.0.4" });
+    expect(await host.install(folder("a"))).toMatchObject({ code: 0, started: ["sherd-archive"] });
+    expect(host.read("etc/sherd/cluster.json")).toContain("127.0.0.4");
+    appendFileSync(folder("a", "sherd.yaml"), "memoryMib: 512\n");
+    expect(await host.install(folder("a"))).toMatchObject({ code: 0, started: ["sherd"] });
+  });
+
+  test("names the real program and the backup's directory in the drop-in", async () => {
+    const { top, host, folder } = await prepare();
+    await host.install(folder("a"), ["--new-cluster"]);
+    const dropIn = host.read("etc/systemd/system/sherd-archive.service.d/init.conf");
+    expect(dropIn).toContain(`ExecStart=\nExecStart="${top}/sherd program" backup \${SHERD_ARCHIVE} --follow`);
+    expect(dropIn).toContain(`ReadWritePaths="${host.path("srv/my backups")}"`);
+    expect(statSync(host.path("srv/my backups")).mode & 0o777).toBe(0o700);
+  });
+
+  test.for([
+    ["sherd.yaml", "etc/sherd/sherd.yaml"],
+    ["sherd.service", "etc/systemd/system/sherd.service"],
+  ] as const)("keeps an edit of %s on the host, and refuses a conflicting one", async ([name, path]) => {
+    const { host, folder } = await prepare();
+    await host.install(folder("b"), ["--new-cluster"]);
+    appendFileSync(host.path(path), "# on the host\n");
+    expect(await host.install(folder("b"))).toMatchObject({ code: 0, started: [] });
+    appendFileSync(folder("b", name), "# in the folder\n");
+    expect(await host.install(folder("b"))).toMatchObject({
+      code: 1,
+      output: expect.stringContaining("Make them equal"),
+    });
+    expect(host.read(path)).toContain("# on the host");
+  });
+
+  test("leaves a host's proxy to the client that has installed it", async () => {
+    const { host, context, folder } = await prepare();
+    await addClient(context, "billing");
+    await host.install(folder("app"));
+    const key = host.read("etc/sherd/proxy.key");
+    const second = await host.install(folder("billing"));
+    expect(second).toEqual({ code: 0, started: [], output: expect.stringContaining("serves billing too") });
+    expect(host.read("etc/sherd/proxy.key")).toBe(key);
+  });
+
+  test("fails if the service exits", async () => {
+    const { host, folder } = await prepare();
+    const { code, output } = await host.install(folder("b"), ["--new-cluster"], { FAKE_EXIT: "yes" });
+    expect({ code, output }).toEqual({ code: 1, output: "sherd is not running. See: journalctl --unit sherd\n" });
+  });
+
+  interface Refusal {
+    readonly says: string;
+    readonly before?: (prepared: Prepared) => unknown;
+    readonly folder?: string;
+    readonly args?: readonly string[];
+    readonly variables?: Readonly<Record<string, string>>;
+  }
+  const installB = ({ host, folder }: Prepared) => host.install(folder("b"), ["--new-cluster"]);
+  const REFUSALS: readonly Refusal[] = [
+    { says: "this needs root", variables: { FAKE_UID: "1000" } },
+    { says: "the user sherd cannot run", variables: { FAKE_DENIED: "yes" } },
+    { says: "unknown argument --new", args: ["--new"] },
+    { says: "unknown argument --new-cluster", folder: "app", args: ["--new-cluster"] },
+    { says: "systemd does not run", before: ({ host }) => rmSync(host.path("run/systemd"), { recursive: true }) },
+    { says: "node.key is missing", before: ({ folder }) => rmSync(folder("b", "node.key")) },
+    { says: "runs the node b", before: installB, folder: "c" },
+    { says: "was installed with systemd", before: installB, args: ["--compose"] },
+    {
+      says: "belongs to another cluster",
+      before: async ({ top, host, create }) => create("other").then(() => host.install(join(top, "other/app"))),
+    },
+    {
+      says: "cluster.json belongs to another installation",
+      before: ({ host }) => {
+        mkdirSync(host.path("etc/sherd"));
+        writeFileSync(host.path("etc/sherd/cluster.json"), "{}");
+      },
+    },
+    {
+      says: "shows that the cluster has run",
+      before: ({ host }) => mkdirSync(host.path("var/lib/sherd/changed-0"), { recursive: true }),
+      args: ["--new-cluster"],
+    },
+    {
+      says: "d joins a running cluster",
+      before: ({ context }) => addHost(context, { name: "d", host: "127.0.0.4" }),
+      folder: "d",
+      args: ["--new-cluster"],
+    },
+  ];
+
+  test.for(REFUSALS)("changes nothing and says $says", async ({ says, before, folder = "b", args, variables }) => {
+    const prepared = await prepare();
+    const { host } = prepared;
+    await before?.(prepared);
+    const files = (): string[] =>
+      readdirSync(host.root, { recursive: true, encoding: "utf8" })
+        .filter((path) => /^(etc|var|srv)/.test(path))
+        .map((path) => `${path} ${statSync(host.path(path)).mtimeMs}`);
+    const earlier = files();
+    const result = await host.install(prepared.folder(folder), args, variables);
+    expect(result).toEqual({ code: 1, started: [], output: expect.stringContaining(says) });
+    expect(files()).toEqual(earlier);
+  });
+});
