@@ -45,6 +45,7 @@ const WITHOUT_JSON = {
   acl: "It only holds subcommands.",
   cluster: "It only holds subcommands.",
   completion: "It prints a shell script.",
+  init: "Its result is the folders that it writes.",
   machine: "It is a server, and has no report.",
   node: "It is a server, and has no report.",
   plan: "It prints a cluster file, which is always JSON.",

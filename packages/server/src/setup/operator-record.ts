@@ -70,7 +70,7 @@ export async function createRecord(setup: Setup, nowMs: number): Promise<void> {
     replaceFile(join(folder, "users.acl"), NO_DEFAULT_USER + lines.join(""));
     keepOrCreate(join(folder, "ca.key"), newKey);
     // Browsers refuse two CAs with the same name.
-    const name = `sherd CA ${setup.cluster.cluster.slice(0, 8)}`;
+    const name = `CA of the sherd cluster ${setup.cluster.cluster.slice(0, 8)}`;
     replaceFile(join(folder, "ca.pem"), await newAuthority(pemFile(join(folder, "ca.key")), name, nowMs));
     replaceFile(join(folder, "cluster.json"), formatClusterFile(setup.cluster));
     replaceFile(join(folder, RECORD), recordText(setup));
