@@ -322,7 +322,7 @@ export function configurationPage(settings, core) {
   for (const group of GROUPS) {
     const names = settingNames().filter((name) => SETTINGS[name].group === group);
     // The section on a running node lists the parameters.
-    if (names.length === 0 || group === settings.PARAMETERS_GROUP) continue;
+    if (names.length === 0 || group === SETTINGS.timeout.group) continue;
     lines.push(
       "",
       `### ${group}`,

@@ -33,7 +33,6 @@ export {
   flagUsage,
   GROUPS,
   helpOf,
-  PARAMETERS_GROUP,
   SETTINGS,
   type Setting,
   type SettingName,

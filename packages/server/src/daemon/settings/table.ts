@@ -101,7 +101,7 @@ const pemFile = (help: string, defaultText: string): TextSetting => ({
   defaultText,
 });
 
-export const PARAMETERS_GROUP = "Initial values of CONFIG SET";
+const PARAMETERS_GROUP = "Initial values of CONFIG SET";
 
 function parameterRow(parameter: Parameter): NumberSetting | TextSetting {
   const { range, choices } = parameter;
