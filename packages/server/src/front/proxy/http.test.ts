@@ -38,6 +38,8 @@ const SCRAPE: ProxyScrape = {
     timeouts: 24,
     abandoned: 25,
     abandonedWaitMs: 2_500,
+    timedOut: 0,
+    lastTimedOutMs: 0,
     nodeChanges: 16,
     siteChanges: 17,
     indeterminate: 18,
