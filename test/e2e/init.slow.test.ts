@@ -41,7 +41,7 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
   const operator = (script: string, ...args: string[]): Promise<Run> =>
     run("sh", ["-ec", `. "$0"; ${script}`, folder("operator", "env"), ...args], {
       cwd: "/",
-      env: { PATH: `${join(top, "bin")}:${process.env.PATH}` },
+      env: { PATH: `${join(top, "bin")}:${process.env["PATH"]}` },
     });
 
   async function output(script: string, ...args: string[]): Promise<string> {

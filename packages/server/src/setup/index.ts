@@ -12,4 +12,4 @@
 export { parseBackupLocation } from "./backup-location.ts";
 export { shellWord } from "./env-file.ts";
 export { parseHosts } from "./hosts.ts";
-export { addClient, addHost, type Context, createSetup, type Outcome, renewSetup } from "./operations.ts";
+export { addClient, addHost, createSetup, type Outcome, renewSetup } from "./operations.ts";

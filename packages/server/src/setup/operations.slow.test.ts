@@ -62,7 +62,7 @@ const variablesAfter = (shell: string, file: string, env: object = {}): Record<s
   JSON.parse(
     execFileSync(shell, ["-uc", 'set -a; . "$1"; "$2" -p "JSON.stringify(process.env)"', "-", file, process.execPath], {
       cwd: "/",
-      env: { PATH: process.env.PATH, ...env },
+      env: { PATH: process.env["PATH"], ...env },
       encoding: "utf8",
       stdio: "pipe",
     }),
@@ -162,20 +162,20 @@ describe("the operator's env", () => {
       ...BACKUP.variables,
       SHERD_PASSWORD: read("operator/passwords/operator").trim(),
       SHERD_CLIENT_KEY: path("operator/operator.key"),
-      PATH: `${path("operator/bin")}:${process.env.PATH}`,
+      PATH: `${path("operator/bin")}:${process.env["PATH"]}`,
     });
   });
 
   test("leaves the shell's own credentials alone", async () => {
     const { path } = await created();
     const variables = variablesAfter("sh", path("operator/env"), { AWS_PROFILE: "me", AWS_REGION: "us-east-1" });
-    expect([variables.AWS_SECRET_ACCESS_KEY, variables.AWS_REGION]).toEqual([undefined, "us-east-1"]);
+    expect([variables["AWS_SECRET_ACCESS_KEY"], variables["AWS_REGION"]]).toEqual([undefined, "us-east-1"]);
   });
 
   test("follows a folder that has moved, in bash", async () => {
     const { top, path } = await created();
     renameSync(path("operator"), join(top, "moved"));
-    expect(variablesAfter("bash", join(top, "moved/env")).SHERD_CLIENT_CA).toBe(join(top, "moved/ca.pem"));
+    expect(variablesAfter("bash", join(top, "moved/env"))["SHERD_CLIENT_CA"]).toBe(join(top, "moved/ca.pem"));
   });
 
   test.for([
@@ -188,7 +188,7 @@ describe("the operator's env", () => {
   ] as const)("lets `redis-cli %s` have the password: %s", async ([args, hasPassword, begins]) => {
     const { top, path, read } = await created();
     writeFileSync(join(top, "redis-cli"), '#!/bin/sh\necho "$*"; echo "${REDISCLI_AUTH-}"\n', { mode: 0o700 });
-    const env = { PATH: `${top}:${process.env.PATH}` };
+    const env = { PATH: `${top}:${process.env["PATH"]}` };
     const script = `. "$0"; redis-cli ${args}`;
     const [line = "", auth] = execFileSync("sh", ["-c", script, path("operator/env")], { env })
       .toString()
@@ -246,7 +246,7 @@ describe("a renewal", () => {
     const differing = changed(before, files()).filter((name) => !saved.includes(name));
     expect(differing).toEqual(["1e3/node.pem", "a/backup.pem", "a/node.pem", "app/proxy.pem", "b/node.pem"]);
     const password = before["operator/passwords/operator"]?.trim();
-    expect(variablesAfter("sh", path("operator/env")).SHERD_PASSWORD).toBe(password);
+    expect(variablesAfter("sh", path("operator/env"))["SHERD_PASSWORD"]).toBe(password);
   });
 
   test.for([
