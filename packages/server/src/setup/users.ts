@@ -2,9 +2,12 @@
 import { createHash, randomBytes } from "node:crypto";
 import { BACKUP_USER, OPERATOR, PROXY_USER } from "./names.ts";
 
+/** The unit for nightly backups logs in as the archiver's user too. */
+const DATED_BACKUP_RULES = "+cluster|slots +sherd.snapshot +sherd.lastbackup +sherd.scripts +function|list";
+
 const RULES: ReadonlyMap<string, string> = new Map([
   [OPERATOR, "~* &* +@all"],
-  [BACKUP_USER, "%R~* resetchannels -@all +ping +sherd.archive +acl|list"],
+  [BACKUP_USER, `%R~* resetchannels -@all +ping +sherd.archive +acl|list ${DATED_BACKUP_RULES}`],
   // A proxy's probes only have to log in. Its clients log in as themselves.
   [PROXY_USER, "resetchannels -@all"],
 ]);
