@@ -1,4 +1,4 @@
-# Runs one node. Use the same file on each of the three hosts. For the contents of /etc/sherd, see docs/guide/install.md
+# Runs one node. Use the same file on each of the three hosts. For the contents of /etc/sherd, see docs/run/manual-setup.md
 name: sherd
 services:
   node:

@@ -3,7 +3,7 @@ name: a                 # the name of this host's node in cluster.json
 cluster: cluster.json   # created by `sherd plan --preset redis`, and the same on all hosts
 data: /var/lib/sherd
 
-# Paths are relative to this file. To create the certificates, see docs/guide/security.md
+# Paths are relative to this file. To create the certificates, see docs/run/manual-setup.md
 tlsCert: node.pem
 tlsKey: node.key
 tlsCa: ca.pem
