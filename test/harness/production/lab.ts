@@ -9,6 +9,7 @@
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
+  chmodSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -28,7 +29,19 @@ import { ADDRESSES, type Host } from "./hosts.ts";
 
 const BOOT_MS_MAX = 120_000;
 const LOG_CHARACTERS_MAX = 8_000;
-const PROGRAMS = ["systemd-nspawn", "sshd", "ssh", "sudo", "dbus-daemon", "ip", "curl", "openssl", "redis-cli", "weed"];
+const PROGRAMS = [
+  "systemd-nspawn",
+  "sshd",
+  "ssh",
+  "sudo",
+  "dbus-daemon",
+  "ip",
+  "curl",
+  "openssl",
+  "redis-cli",
+  "redis-check-rdb",
+  "weed",
+];
 const NAMESPACES = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
 const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -75,6 +88,7 @@ export class ProductionLab {
     const key = join(this.#directory, "key");
     execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", key]);
     writeFileSync(join(this.#directory, "known_hosts"), `* ${readFileSync(`${key}.pub`, "utf8")}`);
+    chmodSync(this.#directory, 0o711);
     mkdirSync(this.#cgroup);
     const npm = dirname(dirname(realpathSync(shell("command -v npm"))));
     const program = [
@@ -128,6 +142,12 @@ export class ProductionLab {
     const { code, output } = await this.run(host, command);
     if (code !== 0) throw new Error(`On ${host}, \`${command}\` exited with ${code}:\n${output}`);
     return output;
+  }
+
+  /** Writes a file that the user `admin` of every host can read, and returns its path there. */
+  share(name: string, text: string): string {
+    writeFileSync(join(this.#directory, name), text, { mode: 0o644 });
+    return `/run/lab/${name}`;
   }
 
   /** Ends all hosts, and deletes all that the lab has created. */
