@@ -88,6 +88,7 @@ test("earlier nodes get no report, and earlier proxies have one row for each add
 
 test.each([
   ["a write", "SET old 1", 1_000, 1],
+  ["a write with a short timeout", "SET old 1", 50, 1],
   ["a read", "GET old", 280, 1],
   ["a write whose client never waits", "SET old 1", 0, 0],
   ["a blocking pop", "BLPOP old 0", 1_000, 0],

@@ -284,7 +284,7 @@ export class Client implements ProxyClient, Caller {
   /** Counts a client that has left without its reply. */
   #countLeft({ waitedMs, command }: Wait): void {
     const { counts, log, env } = this.shared;
-    if (waitedMs >= TIMEOUT_MS_MIN) {
+    if (waitedMs > 0) {
       counts.timedOut += 1;
       counts.lastTimedOutMs = env.monotonicMs();
     }
