@@ -8,9 +8,12 @@ import {
   PRESET_SETTINGS,
 } from "../core/replication/cluster/index.ts";
 
-const HOUR_MS = 3_600_000;
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
 /** A daily backup may take two hours. The alert SherdBackupOld has the same limit. */
 const BACKUP_AGE_MS_MAX = 26 * HOUR_MS;
+/** An archiver that runs is seconds behind. The alert SherdArchiveBehind has the same limit. */
+const ARCHIVE_AGE_MS_MAX = 5 * MINUTE_MS;
 /** The maximum number of nodes that a text names. */
 const NAMED_MAX = 5;
 
@@ -117,20 +120,24 @@ function missingPreset({ map, nodes }: Evidence): SetupNote | undefined {
 function missingBackup({ nodes, reports }: Evidence): SetupNote | undefined {
   if (reports.some(({ standby }) => standby !== undefined)) return undefined;
   const ageMs = Math.min(...nodes.flatMap(({ backupAgeMs }) => backupAgeMs ?? []));
+  const lagMs = Math.min(...nodes.flatMap(({ archiveAgeMs }) => archiveAgeMs ?? []));
+  const advice = "Find out why the backups have stopped (docs/guide/runbook.md#a-backup-is-late).";
+  if (Number.isFinite(lagMs) && lagMs > ARCHIVE_AGE_MS_MAX)
+    return { text: `A recent backup: the continuous one is ${describeAge(lagMs)} behind.`, advice };
   if (ageMs <= BACKUP_AGE_MS_MAX) return undefined;
-  const hours = Math.floor(ageMs / HOUR_MS);
-  const age = hours < 48 ? `${hours} hours` : `${Math.floor(hours / 24)} days`;
-  if (Number.isFinite(ageMs))
-    return {
-      text: `A recent backup: the latest is ${age} old.`,
-      advice: "Find out why the backups have stopped (docs/guide/runbook.md#a-backup-is-late).",
-    };
+  if (Number.isFinite(ageMs)) return { text: `A recent backup: the latest is ${describeAge(ageMs)} old.`, advice };
   if (reports.some(({ restorableToMs }) => restorableToMs === 0))
     return {
       text: "A backup: the continuous one has no restorable time yet.",
       advice: "Keep `sherd backup --follow` running until it has copied all data.",
     };
   return { text: "A backup.", advice: "Run `sherd backup` daily, or with `--follow` (docs/guide/backup.md)." };
+}
+
+function describeAge(ageMs: number): string {
+  const hours = Math.floor(ageMs / HOUR_MS);
+  if (hours < 2) return `${Math.floor(ageMs / MINUTE_MS)} minutes`;
+  return hours < 48 ? `${hours} hours` : `${Math.floor(hours / 24)} days`;
 }
 
 function missingBegun({ nodes }: Evidence): SetupNote | undefined {

@@ -96,6 +96,7 @@ const replySchema = z.looseObject({
       withoutPassword: z.array(z.string()),
       ownSettings: z.array(z.string()),
       backupAgeMs: z.number().optional(),
+      archiveAgeMs: z.number().optional(),
     })
     .optional(),
   standby: z.object({ lagMs: integer, isLoading: z.boolean() }).optional(),

@@ -71,8 +71,9 @@ function backupTimesOf({ map, archiveLeases: { restorableTimesMs }, standbyLag, 
   const newestMs = Math.max(lastBackupAtMs ?? 0, ...restorableTimesMs);
   // The archive that is furthest behind is reported, so that another one does not hide it.
   const restorableToMs = restorableTimesMs.length === 0 ? undefined : Math.min(...restorableTimesMs);
-  const lastBackupAgeMs = newestMs === 0 ? undefined : Math.max(0, env.wallMs() - newestMs);
-  return { lastBackupAtMs, restorableToMs, lastBackupAgeMs, standby: standbyLag.status };
+  const ageOf = (timeMs = 0): number | undefined => (timeMs === 0 ? undefined : Math.max(0, env.wallMs() - timeMs));
+  const ages = { lastBackupAgeMs: ageOf(newestMs), archiveAgeMs: ageOf(restorableToMs) };
+  return { lastBackupAtMs, restorableToMs, ...ages, standby: standbyLag.status };
 }
 
 interface CollectorDependencies {

@@ -101,6 +101,8 @@ export interface NodeObservations {
   readonly restorableToMs: number | undefined;
   /** The age of the later of those two times. */
   readonly lastBackupAgeMs: number | undefined;
+  /** The age of `restorableToMs`. */
+  readonly archiveAgeMs?: number | undefined;
   /** Undefined unless the cluster is a standby. */
   readonly standby?: StandbyStatus | undefined;
   /** The age of the oldest last complete check among this node's shards. Undefined until each has had one. */

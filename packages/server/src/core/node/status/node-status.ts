@@ -86,7 +86,9 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
     ...(model.respPortMode !== undefined && { respPortMode: model.respPortMode }),
     ...(model.reportedRole !== undefined && { reportedRole: model.reportedRole }),
-    ...(setup !== undefined && { setup: { ...setup, backupAgeMs: model.lastBackupAgeMs } }),
+    ...(setup !== undefined && {
+      setup: { ...setup, backupAgeMs: model.lastBackupAgeMs, archiveAgeMs: model.archiveAgeMs },
+    }),
     ...(indexes.length > 0 && { indexes }),
     ...(certificates.length > 0 && { certificates }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),

@@ -17,4 +17,6 @@ export interface SetupStatus {
   readonly certificateHasHost?: boolean | undefined;
   /** The age of the latest backup, dated or continuous, by this node's clock. Undefined if there is none. */
   readonly backupAgeMs?: number | undefined;
+  /** The age of the newest restorable time of the continuous backup. Undefined if there is none. */
+  readonly archiveAgeMs?: number | undefined;
 }
