@@ -15,7 +15,16 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { addClient, addHost, createSetup, parseHosts, renewSetup } from "../../packages/server/src/setup/index.ts";
 import { FakeHost } from "../harness/fake-host.ts";
 
-const SHERD = '#!/bin/sh\n[ "$1" = --version ] || [ -n "${FAKE_EXIT-}" ] || exec /bin/sleep 300\n';
+/** As a node does, it creates its store, or removes its permit and exits some time later if the cluster refuses it. */
+const SHERD = `#!/bin/sh
+if [ "$1" = --version ] || [ -n "\${FAKE_EXIT-}" ]; then exit; fi
+if [ "$1" = node ]; then
+  data=\${3%/etc/sherd/sherd.yaml}/var/lib/sherd
+  if [ -n "\${FAKE_REFUSED-}" ]; then /bin/sleep 1 && rm "$data"/new-cluster-* && exit 3; fi
+  mkdir -p "$data/$(sed -n 's/^name: "\\(.*\\)"/\\1/p' "$3")/store"
+fi
+exec /bin/sleep 300
+`;
 
 async function prepare() {
   const top = mkdtempSync(join(tmpdir(), "sherd-installer-"));
@@ -102,6 +111,12 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
     const second = await host.install(folder("billing"));
     expect(second).toEqual({ code: 0, started: [], output: expect.stringContaining("serves billing too") });
     expect(host.read("etc/sherd/proxy.key")).toBe(key);
+  });
+
+  test("fails if --new-cluster meets a cluster that refuses the node", async () => {
+    const { host, folder } = await prepare();
+    const { code, output } = await host.install(folder("b"), ["--new-cluster"], { FAKE_REFUSED: "yes" });
+    expect({ code, output }).toEqual({ code: 1, output: expect.stringContaining("run 'sherd cluster replace b'") });
   });
 
   test("fails if the service exits", async () => {
