@@ -315,3 +315,18 @@ describe("an addition", () => {
     expect(files()).toEqual(before);
   });
 });
+
+test("a host that a new cluster file leaves out is named, and can be added again with its key", async () => {
+  const { context, warnings, path, read, certificate } = await created();
+  const withoutHost = read("operator/cluster.json");
+  await addHost(context, { name: "d", host: "10.0.0.4" });
+  const key = read("d/node.key");
+  writeFileSync(path("operator/cluster.json"), withoutHost);
+  await renewSetup(context);
+  expect(warnings).toEqual([expect.stringContaining("The host d is not in the cluster file")]);
+
+  await addHost(context, { name: "d", host: "10.0.0.5" });
+  expect([read("d/node.key"), certificate("d/node").checkIP("10.0.0.5")]).toEqual([key, "10.0.0.5"]);
+  await renewSetup(context);
+  expect(warnings).toHaveLength(1);
+});

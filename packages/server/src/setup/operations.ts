@@ -101,8 +101,22 @@ export function createSetup(context: Context, hosts: readonly NamedHost[], backu
 }
 
 /** Issues new certificates for the existing keys, and creates whatever is missing. */
-export const renewSetup = (context: Context): Promise<Outcome> =>
-  writing(context.directory, () => derive(readRecord(context.directory), context, true));
+export function renewSetup(context: Context): Promise<Outcome> {
+  return writing(context.directory, () => {
+    const setup = readRecord(context.directory);
+    for (const name of formerHosts(setup))
+      context.warn(
+        `The host ${name} is not in the cluster file, so its folder is not renewed. Add it with --add-host, or remove the folder.`,
+      );
+    return derive(setup, context, true);
+  });
+}
+
+/** A host's folder stays behind if a new cluster file leaves the host out, as after the loss of all nodes. */
+function formerHosts({ directory, cluster }: Setup): string[] {
+  const isListed = (name: string): boolean => cluster.nodes.some((node) => node.name === name);
+  return readdirSync(directory).filter((name) => !isListed(name) && existsSync(join(directory, name, "node.key")));
+}
 
 function takenNames(setup: Setup): string[] {
   return [...setup.cluster.nodes.map(({ name }) => name), ...setup.clients, ...readdirSync(setup.directory)];
@@ -115,12 +129,15 @@ export function addHost(context: Context, added: NamedHost): Promise<Outcome> {
     const existing = before.cluster.nodes;
     const isRepeated = existing.some(({ name, host, joined }) => name === added.name && host === added.host && joined);
     if (isRepeated) return derive(before, context, false);
-    checkNewName(added.name, takenNames(before), "--add-host");
+    const isFormer = formerHosts(before).includes(added.name);
+    if (!isFormer) checkNewName(added.name, takenNames(before), "--add-host");
     checkHosts([...existing, added], "--add-host");
     // A host must not be recorded unless its certificate can be issued.
     authorityOf(before);
     const nodes = [...existing, { ...layOutNodes(existing, [added], {}).at(-1), joined: true }];
     const setup = { ...before, cluster: checkClusterFile({ ...before.cluster, nodes }, "The cluster") };
+    // Its certificate may be old, or for another address.
+    if (isFormer) rmSync(join(before.directory, added.name, "node.pem"), { force: true });
     recordCluster(setup);
     return derive(setup, context, false);
   });
