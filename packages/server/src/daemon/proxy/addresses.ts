@@ -30,8 +30,11 @@ export function parseClientAddress(text: string, source: string): ClientAddress 
 export const clientAddressText = (address: ClientAddress): string =>
   "path" in address ? UNIX_PREFIX + address.path : addressText(address);
 
-export const inheritedSocketText = ({ tcp, label }: InheritedSocket): string =>
-  `${tcp === undefined ? "a Unix socket" : addressText(tcp)} (${label})`;
+export const inheritedAddressText = ({ tcp }: InheritedSocket): string =>
+  tcp === undefined ? "a Unix socket" : addressText(tcp);
+
+export const inheritedSocketText = (socket: InheritedSocket): string =>
+  `${inheritedAddressText(socket)} (${socket.label})`;
 
 /** Returns a host at which a client on this machine reaches a port that listens on `host`. */
 export const reachableHost = (host: string): string => (host === "0.0.0.0" || host === "::" ? HOST_DEFAULT : host);

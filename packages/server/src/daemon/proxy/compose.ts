@@ -14,7 +14,7 @@ import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
 import { withTimeout } from "../timeout.ts";
 import { NodeTls } from "../tls.ts";
 import { VERSION } from "../version.ts";
-import { clientAddressText, inheritedSocketText, type TcpAddress } from "./addresses.ts";
+import { clientAddressText, inheritedAddressText, inheritedSocketText, type TcpAddress } from "./addresses.ts";
 import type { ProxyConfig, SiteConfig } from "./config.ts";
 import {
   DRAIN_MS_MAX,
@@ -67,7 +67,7 @@ export class RunningProxy {
     this.#onAcceptError = ({ message }) =>
       warnings.log(performance.now(), "warn", message, `a connection could not be accepted: ${message}`, {});
     const { clientsMax, bufferBytesMax, pauseMsMax, socketsMax, routing, orderedPipelines } = config;
-    const listen = [...config.listen.map(clientAddressText), ...config.inherited.map(inheritedSocketText)].join(", ");
+    const listen = [...config.listen.map(clientAddressText), ...config.inherited.map(inheritedAddressText)].join(", ");
     this.#core = new RedisProxy(
       {
         monotonicMs: () => performance.now(),
