@@ -81,6 +81,13 @@ test.each(SCHEMES)("a refusal on the way to an %s store names the proxy, but not
   expect([code, bucket.sources]).toEqual([2, []]);
 });
 
+test.each(SCHEMES)("a SOCKS proxy for an %s store is refused, unless NO_PROXY exempts the store", async (scheme) => {
+  const { address, variable, env } = await behindProxy(scheme);
+  const socks = { ...env, [variable]: `socks5://${address}` };
+  expect(await backUp(socks)).toEqual({ code: 2, output: expect.stringContaining("is not the URL of an HTTP proxy") });
+  expect(await backUp({ ...socks, NO_PROXY: "127.0.0.1" })).toMatchObject({ code: 0 });
+});
+
 test("--keep fails while backups in Glacier keep it from applying its limit", async () => {
   const bucket = new MockBucket();
   const env = awsEnvironment(await bucket.listen());

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { createServer as createHttpServer, get as httpGet } from "node:http";
 import { request } from "node:https";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
@@ -24,11 +25,23 @@ test.each([
   expect(isExempt(noProxy, host, 443)).toBe(expected);
 });
 
-test("only the two variables name proxies, and one that is no HTTP proxy is refused without its password", () => {
+test("only the two variables name proxies", () => {
   expect(new HttpProxies({ ALL_PROXY: "socks5://127.0.0.1", https_proxy: "" }, 1).agents).toEqual({});
-  const open = () => new HttpProxies({ HTTPS_PROXY: "socks5://me:secret@127.0.0.1" }, 1);
-  expect(open).toThrow("HTTPS_PROXY or https_proxy is not the URL of an HTTP proxy");
-  expect(open).not.toThrow("secret");
+});
+
+test("a value that is no HTTP proxy fails only the requests that need it, and its password is not shown", async () => {
+  const server = createHttpServer((_request, response) => response.end()).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const get = (env: NodeJS.ProcessEnv) => {
+    const { httpAgent } = new HttpProxies(env, 1).agents;
+    return once(httpGet({ host: "127.0.0.1", port, agent: httpAgent, headers: { connection: "close" } }), "response");
+  };
+  const socks = "socks5://me:secret@127.0.0.1";
+  for (const env of [{ HTTPS_PROXY: socks }, { HTTP_PROXY: socks, NO_PROXY: "127.0.0.1" }])
+    expect(await get(env)).toMatchObject([{ statusCode: 200 }]);
+  await expect(get({ HTTP_PROXY: socks })).rejects.toThrow(/^HTTP_PROXY or http_proxy is not the URL(?!.*secret)/);
 });
 
 test.each([

@@ -4,7 +4,6 @@ import { Agent as HttpsAgent } from "node:https";
 import { BlockList, isIP } from "node:net";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { SherdError } from "../../core/base/index.ts";
 
 type Scheme = "http" | "https";
 
@@ -19,15 +18,21 @@ interface RequestQueue {
 const variable = (env: NodeJS.ProcessEnv, name: string): string =>
   (env[name.toLowerCase()] || env[name.toUpperCase()] || "").trim();
 
-function proxyOf(env: NodeJS.ProcessEnv, scheme: Scheme): URL | undefined {
+/** Stands for a proxy of another kind, such as SOCKS. It fails only the requests that would have used that proxy. */
+function refusingAgent(scheme: Scheme): HttpAgent {
+  // The value is left out, because it can contain a password.
+  const message = `${scheme.toUpperCase()}_PROXY or ${scheme}_proxy is not the URL of an HTTP proxy. Set it to http://HOST:PORT, or add the store's host to NO_PROXY.`;
+  const createConnection = (_options: unknown, done: (error: Error) => void): void => done(new Error(message));
+  return Object.assign(new HttpAgent(), { createConnection });
+}
+
+type ProxyAgent = HttpAgent & { readonly proxy?: URL };
+
+function agentOf(env: NodeJS.ProcessEnv, scheme: Scheme, create: (proxy: URL) => ProxyAgent): ProxyAgent | undefined {
   const text = variable(env, `${scheme}_proxy`);
   if (text === "") return undefined;
   const whole = text.includes("://") ? text : `http://${text}`;
-  if (/^https?:/i.test(whole) && URL.canParse(whole)) return new URL(whole);
-  // The value is left out, because it can contain a password.
-  const detail = `${scheme.toUpperCase()}_PROXY or ${scheme}_proxy is not the URL of an HTTP proxy.`;
-  const advice = "Set it to http://HOST:PORT, or unset it to connect to the store directly.";
-  throw new SherdError("SHERD_STORAGE_REFUSED", detail, { advice });
+  return /^https?:/i.test(whole) && URL.canParse(whole) ? create(new URL(whole)) : refusingAgent(scheme);
 }
 
 function isInSubnet(host: string, address: string, bits: number): boolean {
@@ -70,13 +75,14 @@ export class HttpProxies {
 
   /** A proxy that does not answer a CONNECT within `timeoutMs` is disconnected. */
   constructor(env: NodeJS.ProcessEnv, timeoutMs: number) {
-    const [http, https] = [proxyOf(env, "http"), proxyOf(env, "https")];
     const tunnel = { ...POOL, timeout: timeoutMs, signal: this.#closing.signal };
+    const http = agentOf(env, "http", (proxy) => new HttpProxyAgent(proxy, POOL));
+    const https = agentOf(env, "https", (proxy) => new HttpsProxyAgent(proxy, tunnel));
     setMaxListeners(0, this.#closing.signal);
     this.#noProxy = variable(env, "no_proxy");
     this.agents = {
-      ...(http && { httpAgent: this.#route(new HttpAgent(POOL), new HttpProxyAgent(http, POOL)) }),
-      ...(https && { httpsAgent: this.#route(new HttpsAgent(POOL), new HttpsProxyAgent(https, tunnel)) }),
+      ...(http && { httpAgent: this.#route(new HttpAgent(POOL), http) }),
+      ...(https && { httpsAgent: this.#route(new HttpsAgent(POOL), https) }),
     };
   }
 
@@ -86,13 +92,13 @@ export class HttpProxies {
   }
 
   /** Each request is routed by itself, because credentials and redirects lead to other hosts than the endpoint. */
-  #route<Direct extends HttpAgent>(direct: Direct, proxied: HttpAgent & { readonly proxy: URL }): Direct {
+  #route<Direct extends HttpAgent>(direct: Direct, proxied: ProxyAgent): Direct {
     this.#proxied.push(proxied);
     const [near, far] = [direct as unknown as RequestQueue, proxied as unknown as RequestQueue];
     const addDirectly = near.addRequest.bind(near);
     near.addRequest = (request, options) => {
       const isDirect = isExempt(this.#noProxy, options.host ?? "", Number(options.port));
-      this.latest = isDirect ? undefined : proxied.proxy.host;
+      this.latest = isDirect ? undefined : proxied.proxy?.host;
       if (isDirect) addDirectly(request, options);
       else far.addRequest(request, { ...options, secureEndpoint: direct instanceof HttpsAgent });
     };
