@@ -7,6 +7,7 @@ import {
   readdirSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -117,6 +118,16 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
     const { host, folder } = await prepare();
     const { code, output } = await host.install(folder("b"), ["--new-cluster"], { FAKE_REFUSED: "yes" });
     expect({ code, output }).toEqual({ code: 1, output: expect.stringContaining("run 'sherd cluster replace b'") });
+  });
+
+  test("writes the permit without root's rights, and restarts a node that had none", async () => {
+    const { host, folder, permit } = await prepare();
+    await host.install(folder("b"), ["--new-cluster"]);
+    rmSync(permit);
+    symlinkSync(host.path("etc/other"), `${permit}.new`);
+    expect(await host.install(folder("b"), ["--new-cluster"])).toMatchObject({ code: 0, started: ["sherd"] });
+    expect([existsSync(permit), existsSync(host.path("etc/other"))]).toEqual([true, false]);
+    expect(await host.install(folder("b"), ["--new-cluster"])).toMatchObject({ code: 0, started: [] });
   });
 
   test("fails if the service exits", async () => {
