@@ -58,6 +58,7 @@ test("the state of the cluster file follows its edits", async () => {
     [begun, "begun"],
     [formatClusterFile(file).replace("node-0", "another"), undefined],
     [begun.replace("true,", "true"), "unreadable"],
+    [`{"a": &a [1], "b": [${"*a,".repeat(200)}]}`, "unreadable"],
     [`\uFEFF${begun.replaceAll("\n", "\r\n")}`, "begun"],
     [formatClusterFile(file), "not-begun"],
     [JSON.stringify({ ...file, nodes: [...file.nodes, { name: "later", host: "10.0.0.2", joined: true }] }), "begun"],

@@ -1,6 +1,5 @@
 import { stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { SherdError } from "../core/base/index.ts";
 import { type Access, DEFAULT_USER, needsNoPassword } from "../core/execution/acl/index.ts";
 import type { NodeApi, SetupStatus } from "../core/node/index.ts";
 import { readClusterFile } from "../planning/cluster-file.ts";
@@ -95,8 +94,8 @@ function stateOfFile(path: string, node: string): SetupStatus["clusterFile"] {
     // A node that has joined by a token cannot bootstrap from a file that does not list it.
     if (!nodes.some(({ name }) => name === node)) return undefined;
     return begun === true || nodes.some(({ joined }) => joined === true) ? "begun" : "not-begun";
-  } catch (error) {
-    if (error instanceof SherdError) return "unreadable";
-    throw error;
+  } catch {
+    // The parser also throws errors of its own, and no edit of the file may stop a running node.
+    return "unreadable";
   }
 }
