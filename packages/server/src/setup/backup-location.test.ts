@@ -33,6 +33,7 @@ test.for([
   [KEY, []],
   [{}, ["needs an instance role"]],
   [{ ...KEY, AWS_SESSION_TOKEN: "token" }, ["AWS_SESSION_TOKEN expires"]],
+  [{ ...KEY, https_proxy: "http://127.0.0.1:3128", NO_PROXY: "store" }, ["gets this shell's https_proxy"]],
   [{ AWS_PROFILE: "production" }, ["needs an instance role", "does not get AWS_PROFILE"]],
 ] as const)("with %j, the warnings are %j", ([environment, says]) => {
   const warnings: string[] = [];

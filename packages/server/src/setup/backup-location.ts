@@ -80,6 +80,8 @@ export function parseBackupLocation(
     warn(`AWS_ACCESS_KEY_ID is not set, so the archiver needs an instance role. If it has none, add a key to ${file}.`);
   if ("AWS_SESSION_TOKEN" in variables)
     warn(`The backup stops when AWS_SESSION_TOKEN expires. Put a permanent key into ${file}.`);
+  for (const name of Object.keys(variables).filter((one) => /^https?_proxy$/i.test(one)))
+    warn(`The archiver gets this shell's ${name}. If its host cannot reach that proxy, remove it from ${file}.`);
   for (const name of FILE_VARIABLES.filter((one) => environment[one]))
     warn(`The archiver does not get ${name}, which refers to a file of this host. Put what it needs into ${file}.`);
   return { location: text, variables };
