@@ -38,8 +38,10 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
       ...(name === "app" && { SHERD_PROXY_OPTIONS: `--listen 127.0.0.1:${proxyPort}` }),
     });
 
+  /** The test runner's own variables, such as SHERD_REQUIRE_REDIS, are not settings. */
+  const inherited = Object.keys(process.env).filter((name) => name.startsWith("SHERD_"));
   const operator = (script: string, ...args: string[]): Promise<Run> =>
-    run("sh", ["-ec", `. "$0"; ${script}`, folder("operator", "env"), ...args], {
+    run("sh", ["-ec", `unset ${inherited.join(" ")}; . "$0"; ${script}`, folder("operator", "env"), ...args], {
       cwd: "/",
       env: { PATH: `${join(top, "bin")}:${process.env["PATH"]}` },
     });
