@@ -165,7 +165,7 @@ test("three wiped hosts form no new cluster, even if they are installed again", 
   const since = `@${Math.ceil(Date.now() / 1000)}`;
   for (const host of NODES) {
     await lab.output(host, "sudo rm -r /var/lib/sherd /etc/sherd");
-    await operator.installFolder(host, host);
+    await expect(operator.installFolder(host, host)).rejects.toThrow("sherd is not running");
   }
   for (const host of NODES) {
     const journal = (): Promise<string> => lab.output(host, `sudo journalctl --unit sherd --since ${since}`);
