@@ -154,8 +154,8 @@ export class RoundPlan {
     if (next.isExcluded || next.lookups > this.#lookupsLeft || next.boundedReads > this.#boundedReadsLeft) return false;
     if (next.isLong && this.longWrites >= costs.longWritesMax) return false;
     if (this.startsStage() && (this.#clusterId === undefined || costs.excludesScriptBehindMessage())) return false;
-    // A subscriber would get its own message before the replies to earlier commands.
-    if (next.publishes && upstream.state?.isSubscribed === true) return false;
+    // A subscriber would get its own message before the replies to earlier commands, or to the script that sends it.
+    if ((next.publishes || next.hasWritingScript) && upstream.state?.isSubscribed === true) return false;
     if (next.publishes && isTransaction(unit) && !this.mayAddPublishingTransaction()) return false;
     const { length } = this.partOf;
     return length === 0 || (length < BATCH_COMMANDS_MAX && this.#bytes + next.bytes <= BATCH_BYTES_MAX);
