@@ -7,6 +7,7 @@ const pathOf = (path: string): string => fileURLToPath(new URL(`../packages/${pa
 
 /** Words from the text of each license. A bundled library with another license needs a decision. */
 const LICENSE_WORDS: Readonly<Record<string, string>> = {
+  "0BSD": "for any purpose with or without fee is hereby granted.",
   "Apache-2.0": "TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION",
   "BSD-2-Clause": "Redistributions in binary form must reproduce",
   "BSD-3-Clause": "may be used to endorse or promote products",
