@@ -183,8 +183,13 @@ export class EvictionWorkload implements Workload {
       this.#policies === VOLATILE && !hasTtls() && statuses().every((one) => one?.isFull === true);
     const fits = (): boolean =>
       statuses().every((one) => one?.isComplete === true && one.bytes <= settings.maxDataSize);
-    this.#await("eviction reaches the ceiling", () => this.#hasSettings(settings) && (fits() || isFull()), statuses);
-    this.#checkOvershoot(settings.maxDataSize);
+    const filler = new Filler(this.#world);
+    const completes = (): boolean => {
+      this.#await("eviction reaches the ceiling", () => this.#hasSettings(settings) && (fits() || isFull()), statuses);
+      return this.#checkOvershoot(settings.maxDataSize, filler);
+    };
+    // A broken link can delay a request of `stop` until now. That lifts the ceiling, so the check begins again, once.
+    if (!completes() && !completes()) throw new Violation("the ceiling stays in force", JSON.stringify(statuses()));
     this.#await(
       "the cluster recovers after the faults",
       () => this.#hasSettings({ ...settings, maxDataSize: 0 }),
@@ -193,9 +198,17 @@ export class EvictionWorkload implements Workload {
     this.#world.runFor(1_000);
   }
 
-  /** Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/inside/eviction.md. */
-  #checkOvershoot(ceiling: number): void {
-    const filler = new Filler(this.#world);
+  /**
+   * Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/inside/eviction.md. Returns
+   * false if it has stopped because all nodes have the settings that `stop` asks for.
+   */
+  #checkOvershoot(ceiling: number, filler: Filler): boolean {
+    const endBytes = filler.sentBytes + ceiling;
+    const isLifted = (): boolean =>
+      this.#intactHosts.every(({ node }) => {
+        const status = node?.components.dataSize.status;
+        return status?.maxBytes === 0 && status.policy === "noeviction";
+      });
     const runner = this.#runnerOf("filler", filler, () => filler.next());
     const size = (): number =>
       Math.max(...this.#intactHosts.map(({ node }) => node?.components.dataSize.status.bytes ?? 0));
@@ -203,14 +216,16 @@ export class EvictionWorkload implements Workload {
       (this.#stage.hosts.filter(({ alive }) => alive).length * ceiling) / 256 +
       UNREPORTED_REQUESTS * FILLER_REQUEST_BYTES;
     const bytesMax = Math.max(1.1 * ceiling, size() + 0.05 * ceiling) + unreportedBytes;
-    while (!filler.isRefused && filler.sentBytes < ceiling) {
+    while (!filler.isRefused && filler.sentBytes < endBytes && !isLifted()) {
       runner.run(() => undefined);
       awaitRunners(this.#world, [runner]);
       if (size() > bytesMax) throw new Violation("the ceiling holds", `${size()} bytes under a ceiling of ${ceiling}`);
     }
     runner.disconnect();
+    if (!filler.isRefused && filler.sentBytes < endBytes) return false;
     if (filler.isRefused && (this.#policies === ALL_KEYS || size() <= ceiling))
       throw new Violation("a write fails only if eviction cannot make room", `OOM at ${size()} of ${ceiling} bytes`);
+    return true;
   }
 
   /** Asks for the settings unless all nodes have them. */
