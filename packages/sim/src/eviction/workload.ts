@@ -1,4 +1,4 @@
-import { assert, latin1Bytes, type Slot, withDatabaseNumber } from "sherd/core/base";
+import { assert, latin1Bytes, REQUEST_MS_MAX, type Slot, withDatabaseNumber } from "sherd/core/base";
 import { EVICT_KEY, encodeEvictionCondition, InternalRequest } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { type ClusterSettings, clusterSettingsOf, type MaxmemoryPolicy } from "sherd/core/replication/cluster";
@@ -55,6 +55,8 @@ export class EvictionWorkload implements Workload {
   readonly #caches: readonly Cache[];
   readonly #clients: readonly ProgramRunner[];
   readonly #policies: readonly MaxmemoryPolicy[];
+  /** The requests to change the settings that have no reply yet. */
+  readonly #changesInFlight = new Set<{ readonly sentMs: number }>();
 
   constructor(stage: Stage) {
     const { world, cluster, hosts } = stage;
@@ -148,10 +150,20 @@ export class EvictionWorkload implements Workload {
     return { maxDataSize: this.#random.pick(CEILINGS), maxmemoryPolicy: this.#random.pick(this.#policies) };
   }
 
-  /** The checks look at the maps, so the reply does not matter. */
+  /** The checks look at the maps, so it does not matter what the reply says. */
   #change(settings: Partial<ClusterSettings>): void {
     const { node, process } = this.#random.pick(this.#intactHosts);
-    if (node?.map.coordinator !== undefined) process?.run(() => node.changeSettings(settings, () => {}));
+    if (node?.map.coordinator === undefined) return;
+    const change = { sentMs: this.#world.nowMs };
+    this.#changesInFlight.add(change);
+    process?.run(() => node.changeSettings(settings, () => this.#changesInFlight.delete(change)));
+  }
+
+  /** A request in flight may overwrite later settings. That of a crashed node gets no reply, so this waits for its timeout. */
+  #awaitChanges(): void {
+    const world = this.#world;
+    while ([...this.#changesInFlight].some(({ sentMs }) => world.nowMs <= sentMs + REQUEST_MS_MAX))
+      world.runFor(POLL_MS);
   }
 
   /** Applying must be safe whatever a leader has chosen, and however long ago. */
@@ -183,13 +195,10 @@ export class EvictionWorkload implements Workload {
       this.#policies === VOLATILE && !hasTtls() && statuses().every((one) => one?.isFull === true);
     const fits = (): boolean =>
       statuses().every((one) => one?.isComplete === true && one.bytes <= settings.maxDataSize);
-    const filler = new Filler(this.#world);
-    const completes = (): boolean => {
-      this.#await("eviction reaches the ceiling", () => this.#hasSettings(settings) && (fits() || isFull()), statuses);
-      return this.#checkOvershoot(settings.maxDataSize, filler);
-    };
-    // A broken link can delay a request of `stop` until now. That lifts the ceiling, so the check begins again, once.
-    if (!completes() && !completes()) throw new Violation("the ceiling stays in force", JSON.stringify(statuses()));
+    this.#awaitChanges();
+    this.#await("eviction reaches the ceiling", () => this.#hasSettings(settings) && (fits() || isFull()), statuses);
+    this.#checkOvershoot(settings.maxDataSize);
+    this.#awaitChanges();
     this.#await(
       "the cluster recovers after the faults",
       () => this.#hasSettings({ ...settings, maxDataSize: 0 }),
@@ -198,17 +207,9 @@ export class EvictionWorkload implements Workload {
     this.#world.runFor(1_000);
   }
 
-  /**
-   * Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/inside/eviction.md. Returns
-   * false if it has stopped because all nodes have the settings that `stop` asks for.
-   */
-  #checkOvershoot(ceiling: number, filler: Filler): boolean {
-    const endBytes = filler.sentBytes + ceiling;
-    const isLifted = (): boolean =>
-      this.#intactHosts.every(({ node }) => {
-        const status = node?.components.dataSize.status;
-        return status?.maxBytes === 0 && status.policy === "noeviction";
-      });
+  /** Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/inside/eviction.md. */
+  #checkOvershoot(ceiling: number): void {
+    const filler = new Filler(this.#world);
     const runner = this.#runnerOf("filler", filler, () => filler.next());
     const size = (): number =>
       Math.max(...this.#intactHosts.map(({ node }) => node?.components.dataSize.status.bytes ?? 0));
@@ -216,16 +217,14 @@ export class EvictionWorkload implements Workload {
       (this.#stage.hosts.filter(({ alive }) => alive).length * ceiling) / 256 +
       UNREPORTED_REQUESTS * FILLER_REQUEST_BYTES;
     const bytesMax = Math.max(1.1 * ceiling, size() + 0.05 * ceiling) + unreportedBytes;
-    while (!filler.isRefused && filler.sentBytes < endBytes && !isLifted()) {
+    while (!filler.isRefused && filler.sentBytes < ceiling) {
       runner.run(() => undefined);
       awaitRunners(this.#world, [runner]);
       if (size() > bytesMax) throw new Violation("the ceiling holds", `${size()} bytes under a ceiling of ${ceiling}`);
     }
     runner.disconnect();
-    if (!filler.isRefused && filler.sentBytes < endBytes) return false;
     if (filler.isRefused && (this.#policies === ALL_KEYS || size() <= ceiling))
       throw new Violation("a write fails only if eviction cannot make room", `OOM at ${size()} of ${ceiling} bytes`);
-    return true;
   }
 
   /** Asks for the settings unless all nodes have them. */
