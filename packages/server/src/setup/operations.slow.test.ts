@@ -172,6 +172,19 @@ describe("the operator's env", () => {
     expect([variables["AWS_SECRET_ACCESS_KEY"], variables["AWS_REGION"]]).toEqual([undefined, "us-east-1"]);
   });
 
+  test.for(["sh", "bash", "zsh"])("replaces what another cluster's env has set, in %s", async (shell, { skip }) => {
+    if (!has(shell)) skip(`${shell} is not installed`);
+    const [first, second] = [await created(), prepare()];
+    const variables = { AWS_ACCESS_KEY_ID: "other", AWS_SECRET_ACCESS_KEY: "other secret" };
+    await createSetup(second.context, parseHosts(HOSTS, "--hosts"), { ...BACKUP, variables });
+    const inherited = variablesAfter(shell, first.path("operator/env"));
+    const after = variablesAfter(shell, second.path("operator/env"), inherited);
+    expect(after).toMatchObject(variables);
+    expect(after["AWS_REGION"]).toBeUndefined();
+    const edited = { ...inherited, AWS_REGION: "mine" };
+    expect(variablesAfter(shell, second.path("operator/env"), edited)["AWS_REGION"]).toBe("mine");
+  });
+
   test("follows a folder that has moved, in bash", async () => {
     const { top, path } = await created();
     renameSync(path("operator"), join(top, "moved"));
@@ -211,6 +224,22 @@ describe("a renewal", () => {
       expect(certificate(stem).checkPrivateKey(createPrivateKey(read(`${stem}.key`)))).toBe(true);
       expect(Date.parse(certificate(stem).validTo)).toBeGreaterThan(Date.now() + 0.99 * YEAR_MS);
     }
+  });
+
+  test.for([
+    ["operator", ["operator/users.acl"]],
+    ["backup", ["operator/users.acl", "a/backup.env"]],
+    ["proxy", ["operator/users.acl", "app/proxy.env", "billing/proxy.env"]],
+    ["app", ["operator/users.acl", "app/app.env", "app/user.acl"]],
+    ["billing", ["billing/app.env", "billing/user.acl"]],
+  ] as const)("names each file that lacks an edited password of %s", async ([user, stale]) => {
+    const { context, path, warnings } = await created();
+    await addClient(context, "billing");
+    expect(warnings).toEqual([]);
+    writeFileSync(path(`operator/passwords/${user}`), "edited-password\n");
+    await renewSetup(context);
+    expect(warnings.map((warning) => warning.split(" lacks the password ")[0])).toEqual(stale.map(path));
+    expect(warnings.join()).not.toContain("edited-password");
   });
 
   test("completes a setup of which only the operator's folder exists", async () => {

@@ -26,6 +26,7 @@ import {
   UNFINISHED_PREFIX,
 } from "./operator-record.ts";
 import { privateFolder, replaceFile } from "./private-files.ts";
+import { stalePasswords } from "./stale-passwords.ts";
 
 export interface Context {
   /** An absolute path. */
@@ -59,6 +60,7 @@ async function derive(setup: Setup, { nowMs, warn }: Context, renews: boolean): 
     );
   }
   await writeFolders(setup, { authority: authorityOf(setup), nowMs, renews });
+  for (const warning of stalePasswords(setup)) warn(warning);
   return { setup, expiresAtMs: nowMs + CERTIFICATE_MS };
 }
 

@@ -1,7 +1,7 @@
 /** The script that the operator sources, so that every command reaches the cluster. */
 import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, URL_VARIABLE } from "../daemon/client-variables.ts";
 import { socketText } from "../daemon/ports.ts";
-import { CREDENTIAL_VARIABLES } from "./backup-location.ts";
+import { CREDENTIAL_VARIABLES, STORAGE_VARIABLES } from "./backup-location.ts";
 import { shellWord } from "./env-file.ts";
 import { OPERATOR } from "./names.ts";
 import { operatorPath, type Setup } from "./operator-record.ts";
@@ -9,10 +9,19 @@ import { operatorPath, type Setup } from "./operator-record.ts";
 export const urlOf = ({ cluster }: Setup): string =>
   `rediss://${cluster.nodes.map(({ host, respPort }) => socketText(host, respPort)).join(",")}`;
 
+/** The script keeps a copy of each storage variable that it sets, under a name with this prefix. */
+const COPY = "sherd_set_";
+/** Removes what an earlier script, perhaps that of another cluster, has set, unless it was changed since. */
+const FORGET_STORAGE = `for sherd_name in ${STORAGE_VARIABLES.join(" ")}; do
+  if eval "[ \\"\\\${$sherd_name-}\\" = \\"\\\${${COPY}$sherd_name-}\\" ]"; then unset "$sherd_name"; fi
+  unset "${COPY}$sherd_name"
+done`;
+
 /** The shell's own variables take precedence, and its credentials are never mixed with the archiver's. */
 function storageLines({ backup }: Setup): string[] {
   const all = Object.entries(backup.variables);
-  const assignment = ([name, value]: [string, string]): string => `${name}=${shellWord(value)}`;
+  const assignment = ([name, value]: [string, string]): string =>
+    `${name}=${shellWord(value)} ${COPY}${name}=${shellWord(value)}`;
   const credentials = all.filter(([name]) => CREDENTIAL_VARIABLES.includes(name));
   const lines = all
     .filter((entry) => !credentials.includes(entry))
@@ -33,6 +42,7 @@ export function operatorEnv(setup: Setup): string {
     `export ${password}`,
     `export ${ca}="$sherd_folder/ca.pem" ${cert}="$sherd_folder/${OPERATOR}.pem" ${key}="$sherd_folder/${OPERATOR}.key"`,
     `export ${ARCHIVE_VARIABLE}=${shellWord(setup.backup.location)}`,
+    FORGET_STORAGE,
     ...storageLines(setup),
     'case $PATH in "$sherd_folder/bin:"*) ;; *) export PATH="$sherd_folder/bin:$PATH" ;; esac',
   ];
@@ -48,6 +58,6 @@ if [ ! -f "$sherd_folder/setup.json" ]; then
   return 1
 fi
 ${exports.join("\n")}
-unset sherd_folder
+unset sherd_folder sherd_name
 `;
 }

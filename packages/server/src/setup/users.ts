@@ -21,10 +21,11 @@ const CLIENT_RULES = "~* &* +@all -@admin -flushall -swapdb -migrate +client|lis
 /** Returns 256 random bits as hex digits, which need no quoting in a URL or a shell. */
 export const newPassword = (): string => randomBytes(32).toString("hex");
 
+export const hashOf = (password: string): string => createHash("sha256").update(password).digest("hex");
+
 /** Returns the user's line of an ACL file, which has only the hash of the password. */
 export function aclLine(user: string, password: string): string {
-  const hash = createHash("sha256").update(password).digest("hex");
-  return `user ${user} on #${hash} ${RULES.get(user) ?? CLIENT_RULES}\n`;
+  return `user ${user} on #${hashOf(password)} ${RULES.get(user) ?? CLIENT_RULES}\n`;
 }
 
 export const NO_DEFAULT_USER = "user default off resetchannels -@all\n";

@@ -1,0 +1,30 @@
+/** Finds the files that disagree with the operator's passwords. People may edit them, so they are never rewritten. */
+import { join } from "node:path";
+import { BACKUP_USER, FIRST_CLIENT, OPERATOR, PROXY_USER } from "./names.ts";
+import { operatorPath, passwordOf, type Setup } from "./operator-record.ts";
+import { readSetupFile } from "./private-files.ts";
+import { hashOf } from "./users.ts";
+
+/** Lists each file that has a password or its hash, with the password's user. */
+function filesWithPasswords(setup: Setup): (readonly [path: string, user: string])[] {
+  const { directory, archiver, clients } = setup;
+  const seeded = [OPERATOR, BACKUP_USER, PROXY_USER, ...clients.filter((client) => client === FIRST_CLIENT)];
+  return [
+    ...seeded.map((user) => [operatorPath(setup, "users.acl"), user] as const),
+    [join(directory, archiver, `${BACKUP_USER}.env`), BACKUP_USER],
+    ...clients.flatMap((client) => [
+      [join(directory, client, `${PROXY_USER}.env`), PROXY_USER] as const,
+      [join(directory, client, "app.env"), client] as const,
+      [join(directory, client, "user.acl"), client] as const,
+    ]),
+  ];
+}
+
+/** Returns a warning for each such file. The caller must have written the folders. */
+export function stalePasswords(setup: Setup): string[] {
+  return filesWithPasswords(setup).flatMap(([path, user]) => {
+    const [text, password] = [readSetupFile(path), passwordOf(setup, user)];
+    if (text.includes(password) || text.includes(hashOf(password))) return [];
+    return `${path} lacks the password in ${operatorPath(setup, "passwords", user)}. \`sherd init\` changes no password, so edit one of the two files. In a running cluster, first add a new password with ACL SETUSER.`;
+  });
+}
