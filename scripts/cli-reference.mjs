@@ -95,6 +95,20 @@ function withoutImplied(flags) {
   return flags.filter((flag) => !implied.includes(flag));
 }
 
+/** Returns the side, "from" or "to", whose user or TLS an option sets, or else undefined. */
+const sideOf = ({ long }) => /^--(from|to)-(user|password|tls|ca|cert|key)$/.exec(long)?.[1];
+
+/** Returns one row for each side's options, which repeat the shared ones with a prefix. */
+function sideRows(help, options) {
+  return [...new Set(options.map(sideOf))].flatMap((side) => {
+    if (side === undefined) return [];
+    const own = options.filter((option) => sideOf(option) === side);
+    const variables = own.flatMap((option) => help.optionDescription(option).match(/SHERD_[A-Z_]+/g) ?? []);
+    const text = `like the [shared options](#shared-options), for the ${side === "from" ? "source" : "target"}`;
+    return [[own.map(({ long }) => code(long)).join(", "), `${text} (defaults: ${variables.map(code).join(", ")})`]];
+  });
+}
+
 /** Returns a row for each option that no earlier command has with the same text, and one that links to each such command. */
 function ownOptionRows(help, command, options, firstCommands) {
   const rows = [];
@@ -126,16 +140,52 @@ function examplesOf(command) {
   return blocks;
 }
 
+const sharedFlagsOf = (command, shared) =>
+  withoutImplied(
+    optionsOf(command)
+      .filter((option) => shared.has(option))
+      .map(({ long }) => long),
+  ).join(" ");
+
+/** Returns the text that more than two and more than half of a command's subcommands have in common, or else "". */
+function usualText(parent, textOf) {
+  const texts = parent.commands.map(textOf);
+  const isUsual = (text) => texts.filter((other) => other === text).length > Math.max(2, texts.length / 2);
+  return texts.find(isUsual) ?? "";
+}
+
+/** A parent names the shared options that most of its subcommands take, so only the others name their own. */
+function sharedOptionLines(command, shared) {
+  const flagsOf = (one) => sharedFlagsOf(one, shared);
+  const own = flagsOf(command);
+  const inherited = usualText(command.parent, flagsOf);
+  const usual = usualText(command, flagsOf);
+  return [
+    ...(own === inherited ? [] : [`[Shared options](#shared-options): ${own === "" ? "none" : code(own)}`]),
+    ...(usual === "" ? [] : [`Unless its section names others, a subcommand takes the shared options ${code(usual)}.`]),
+  ];
+}
+
+/** Returns the arguments that several subcommands describe in the same words. Their parent lists them once. */
+function commonArguments(help, parent) {
+  const rows = parent.commands.flatMap((command) => argumentRows(help, command)).map((row) => row.join("\t"));
+  return [...new Set(rows.filter((row, at) => rows.indexOf(row) !== at))].map((row) => row.split("\t"));
+}
+
+const argumentRows = (help, command) =>
+  help.visibleArguments(command).map((one) => [code(one.name()), prose(help.argumentDescription(one))]);
+
 function commandSection(help, command, shared, isSetting, firstCommands) {
   const options = optionsOf(command);
   const description = command.description().replace(/^./, (letter) => letter.toUpperCase());
   const usage = help.commandUsage(command);
   const negative = NEGATIVE_RESULTS[pathOf(command).replace("sherd ", "")];
-  const sharedFlags = withoutImplied(options.filter((option) => shared.has(option)).map(({ long }) => long));
-  const own = options.filter((option) => !shared.has(option) && !isSetting(option));
+  const common = command.parent.parent ? commonArguments(help, command.parent).map(String) : [];
+  const own = options.filter((option) => !shared.has(option) && !isSetting(option) && sideOf(option) === undefined);
   const rows = [
-    ...help.visibleArguments(command).map((one) => [code(one.name()), prose(help.argumentDescription(one))]),
+    ...argumentRows(help, command).filter((row) => !common.includes(String(row))),
     ...ownOptionRows(help, command, own, firstCommands),
+    ...sideRows(help, options),
   ];
   return [
     `${command.parent.parent ? "###" : "##"} ${pathOf(command)}`,
@@ -146,8 +196,11 @@ function commandSection(help, command, shared, isSetting, firstCommands) {
       rows.filter(([, text]) => text !== ""),
     ),
     ...(options.some(isSetting) ? ["It also takes the flags and variables of its [settings](configuration.md)."] : []),
-    ...(sharedFlags.length > 0 ? [`[Shared options](#shared-options): ${code(sharedFlags.join(" "))}`] : []),
+    ...sharedOptionLines(command, shared),
     ...taskTable(help, command),
+    ...commonArguments(help, command).map(
+      ([name, text]) => `In the subcommands, ${name} is ${text.replace(/^(?!an? )/, "a ")}.`,
+    ),
     ...examplesOf(command),
   ];
 }

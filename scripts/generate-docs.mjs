@@ -28,6 +28,34 @@ const REPLY_NAMES = {
 /** The flags that the manual refers to, or that decide where a command may be used. */
 const SHOWN_FLAGS = ["write", "readonly", "denyoom", "fast", "blocking", "admin", "noscript"];
 
+const SET_LEGEND = {
+  text: "N is the number of members, and M that of the members which the command is given, returns or removes",
+  implied: / (for (M given members in )?a set of N( members)?|to (pop|return|remove) M of N members)$/,
+};
+
+/** What the variables mean in most complexities below a heading, and the words that its rows can therefore leave out. */
+const COMPLEXITY_LEGENDS = {
+  Hashes: {
+    text: "N is the number of fields, and M that of the given fields",
+    implied: / for (a hash of N fields|M given fields in a hash of N)$/,
+  },
+  Lists: {
+    text: "N is the list's length, and M the number of elements that are added or returned",
+    implied: / (for a list of N elements|to (pop|return) M of N elements|to add M elements to a list of N)$/,
+  },
+  Sets: SET_LEGEND,
+  "Sorted sets": SET_LEGEND,
+  Streams: {
+    text: "N is the stream's length, and M the number of given or returned entries",
+    implied: / (for (M IDs in )?a stream of N entries|to return M of N entries)$/,
+  },
+  "Geospatial indexes": {
+    text: "N is the number of members, and M that of the members in the geohash cells that cover the area",
+    implied: / for a set of N members(, of which M are in the geohash cells that cover the area)?$/,
+  },
+  "JSON documents": { text: "N is the document's size in bytes", implied: / for a document of N bytes$/ },
+};
+
 const COMMAND_COLUMNS = {
   Command: ({ syntax }) => `\`${syntax}\``,
   Description: ({ summary }) => summary,
@@ -39,15 +67,32 @@ const COMMAND_COLUMNS = {
   Flags: ({ flags }) => flags.filter((flag) => SHOWN_FLAGS.includes(flag)).join(", "),
 };
 
-/** Returns the lines of a table of commands, without the columns that would be empty. */
+/** Returns the lines of a table of commands. If only one command would fill a column, its description gets that text. */
 function commandTable(specs) {
-  const columns = Object.entries(COMMAND_COLUMNS).filter(([, textOf]) => specs.some((spec) => textOf(spec) !== ""));
+  const all = Object.entries(COMMAND_COLUMNS);
+  const columns = all.filter(([, textOf]) => specs.filter((spec) => textOf(spec) !== "").length > 1);
+  const rowOf = (spec) => {
+    const notes = all
+      .filter((column) => !columns.includes(column) && column[1](spec) !== "")
+      .map(([heading, textOf]) => `*${heading}:* ${textOf(spec)}.`);
+    const described = { ...spec, summary: [spec.summary, ...notes].join(" ") };
+    return tableRow(columns.map(([, textOf]) => textOf(described)));
+  };
+  return [tableRow(columns.map(([heading]) => heading)), `|${"---|".repeat(columns.length)}`, ...specs.map(rowOf)];
+}
+
+function commandSection(heading, specs) {
+  const legend = COMPLEXITY_LEGENDS[heading];
+  if (legend === undefined) return commandTable(specs);
   return [
-    tableRow(columns.map(([heading]) => heading)),
-    `|${"---|".repeat(columns.length)}`,
-    ...specs.map((spec) => tableRow(columns.map(([, textOf]) => textOf(spec)))),
+    `Unless a complexity says otherwise, ${legend.text}.`,
+    "",
+    ...commandTable(specs.map((spec) => ({ ...spec, complexity: spec.complexity?.replace(legend.implied, "") }))),
   ];
 }
+
+/** The summaries of these commands add nothing to those of their subcommands. */
+const PLAIN_CONTAINERS = "acl client cluster config json.debug memory module object pubsub xgroup xinfo".split(" ");
 
 /** docs/use/commands.md */
 export function commandsPage(commands, families) {
@@ -72,8 +117,8 @@ export function commandsPage(commands, families) {
     const specs = commands
       .filter((spec) => spec.family === family)
       .flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
-      .filter(({ name }) => !name.endsWith("|help"));
-    lines.push("", `## ${heading}`, "", ...commandTable(specs));
+      .filter(({ name }) => !name.endsWith("|help") && !PLAIN_CONTAINERS.includes(name));
+    lines.push("", `## ${heading}`, "", ...commandSection(heading, specs));
   }
   return `${lines.join("\n")}\n`;
 }
@@ -132,6 +177,11 @@ const REWORDED_ADVICE = {
     "smaller ones ([limits](../use/limits.md#how-the-cost-is-counted)).",
 };
 
+/** Many messages spell out these steps. The page links to them instead. */
+const REPLACE_STEPS =
+  "run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node)";
+const REPLACE_LINK = "[replace the node](../guide/runbook.md#a-node-has-lost-its-data)";
+
 /** docs/run/errors.md */
 export function errorsPage(catalogue) {
   const lines = [
@@ -141,16 +191,16 @@ export function errorsPage(catalogue) {
     "",
     "## Error replies",
     "",
-    "Commands return the same errors as in Redis. In addition, these replies report the state of the cluster:",
+    "Commands return the same errors as in Redis. In addition, these replies report the state of the cluster. After all but `INDETERMINATE`, [the attempt had no effect](../guide/guarantees.md#when-a-request-fails).",
     "",
     "| reply | meaning | what to do |",
     "|---|---|---|",
-    "| `MOVED` | Another node leads the key's shard. Only the port for Redis Cluster clients (7379) sends this reply. The command had no effect. | Send it to that node, as cluster clients do. |",
-    "| `TRYAGAIN`, `LOADING` | The node cannot run the command just now. The command had no effect. | Retry. |",
-    "| `CLUSTERDOWN` | No leader is available for the command, because an election is in progress or too many nodes are down. The command had no effect. | Retry. If the error lasts, run [`sherd status`](../guide/monitoring.md). |",
+    "| `MOVED` | Another node leads the key's shard. Only the port for Redis Cluster clients (7379) sends this reply. | Send it to that node, as cluster clients do. |",
+    "| `TRYAGAIN`, `LOADING` | The node cannot run the command just now. | Retry. |",
+    "| `CLUSTERDOWN` | No leader is available for the command, because an election is in progress or too many nodes are down. | Retry. If the error lasts, run [`sherd status`](../guide/monitoring.md). |",
     "| `INDETERMINATE` | The write may or may not take effect. | Read the key to find out, or use a client with [exactly-once writes](../guide/connecting.md#surviving-the-loss-of-a-node). |",
-    "| `SESSIONFULL` | A client that uses `SHERD.ONCE` for exactly-once writes has too many unacknowledged replies. Either the write's sequence number is 1,024 or more above the argument `acknowledged-below`, or the stored replies take too many bytes. The message does not say which. The command had no effect. | Wait for the replies to earlier writes, then retry with the same number and a higher [`acknowledged-below`](../formats/sessions.md). |",
-    "| `READONLY` | The cluster is a standby, or has the setting `read-only`. The attempt had no effect. | Write to the active cluster. |",
+    "| `SESSIONFULL` | A client that uses `SHERD.ONCE` for exactly-once writes has too many unacknowledged replies. Either the write's sequence number is 1,024 or more above the argument `acknowledged-below`, or the stored replies take too many bytes. The message does not say which. | Wait for the replies to earlier writes, then retry with the same number and a higher [`acknowledged-below`](../formats/sessions.md). |",
+    "| `READONLY` | The cluster is a standby, or has the setting `read-only`. | Write to the active cluster. |",
     "| `MISCONF` | A disk is nearly full, so writes that add data are rejected. | Free disk space, or delete keys. |",
     "| `OOM` | The data exceeds [`max-data-size`](data-size.md), so writes that add data are rejected. | Delete keys, or raise the ceiling. |",
     "",
@@ -172,13 +222,21 @@ export function errorsPage(catalogue) {
   for (const [code, advice] of Object.entries(catalogue)) {
     if (advice === "This code is no longer raised.") continue;
     const text = [ERROR_MEANINGS[code], REWORDED_ADVICE[code] ?? advice].filter((part) => part !== undefined).join(" ");
-    lines.push(`| \`${code}\` | ${cell(text)} |`);
+    const linked = text
+      .replace(`To restore the node, ${REPLACE_STEPS}`, `Then ${REPLACE_LINK}`)
+      .replace(`directory, ${REPLACE_STEPS}`, `directory and ${REPLACE_LINK}`)
+      .replace(REPLACE_STEPS, REPLACE_LINK);
+    lines.push(`| \`${code}\` | ${cell(linked)} |`);
   }
   return `${lines.join("\n")}\n`;
 }
 
+/** The help of every node's port ends with this clause. The introduction says it once. */
+const FREE_PORT = "; 0 picks a free port";
+
 /** Joins a setting's descriptions for `node` and for `start`. A first clause that both share is printed once. */
-function settingDescription({ help, startHelp }) {
+function settingDescription({ type, help, startHelp }) {
+  if (type === "port") return help.replace(FREE_PORT, "");
   if (startHelp === undefined) return help;
   const shared = `${help.split("; ")[0]}; `;
   return `${help}; for \`start\`: ${startHelp.startsWith(shared) ? startHelp.slice(shared.length) : startHelp}`;
@@ -256,6 +314,7 @@ const CONFIGURATION_INTRODUCTION = [
   "",
   "- The column *commands* says which of the three commands accept a setting. `sherd start` and `sherd machine` pass the",
   "  settings that are the same for every node on to the nodes that they run.",
+  "- Port 0 picks a free port. With `start`, the nodes get consecutive ports from the given one on.",
   "- The [cluster file](operations.md#the-cluster-file) is not the configuration file.",
   "- *The previous value* is the one that `sherd start` last used with the same data directory.",
 ];
@@ -291,6 +350,17 @@ function nodeSettingsSection({ live, fixed, inert }) {
       .map(({ names }) => code(names[0]))
       .sort()
       .join(", ");
+  const aliasesOf = ({ startupName }) => live.filter((other) => other.startupName === startupName);
+  const rowOf = (parameter) => {
+    const names = aliasesOf(parameter).map((alias) => code(alias.names[0]));
+    return tableRow([
+      names.join(", "),
+      code(parameter.startupName),
+      parameter.values,
+      code(parameter.get()),
+      parameter.help,
+    ]);
+  };
   return [
     "",
     "## Settings of a running node",
@@ -300,9 +370,7 @@ function nodeSettingsSection({ live, fixed, inert }) {
     "",
     "| name | startup setting | values | default | description |",
     "|---|---|---|---|---|",
-    ...live.map(({ names, startupName, values, get, help }) =>
-      tableRow([code(names[0]), code(startupName), values, code(get()), help]),
-    ),
+    ...live.filter((parameter) => aliasesOf(parameter)[0] === parameter).map(rowOf),
     "",
     "sherd also recognizes the other parameters of Redis 7, so that tools which set them keep working:",
     "",
@@ -347,6 +415,11 @@ export function configurationPage(settings, core) {
   return `${lines.join("\n")}\n`;
 }
 
+function typeByName(name) {
+  if (name.endsWith("_total")) return "counter";
+  return name.endsWith("_duration_seconds") ? "histogram" : "gauge";
+}
+
 /** docs/run/metrics.md */
 export function metricsPage(definitions) {
   const lines = [
@@ -358,6 +431,8 @@ export function metricsPage(definitions) {
     "`nodejs_...` metrics are included. Counters start at 0 when the process starts and never decrease: `CONFIG RESETSTAT` does",
     "not reset them. A [proxy](proxy.md#monitoring) serves the metrics of the last two sections.",
     "",
+    "A metric is a counter if its name ends in `_total`, a histogram if it ends in `_duration_seconds`, and otherwise a gauge.",
+    "",
     "Besides the [concepts](../guide/concepts.md), the tables use these terms:",
     "",
     "- A *cross-shard batch* is a set of requests that the coordinator commits at once.",
@@ -365,8 +440,7 @@ export function metricsPage(definitions) {
     "  and `coordinator` elects the coordinator.",
     "- In the names of metrics, `pass` means one iteration of the node's event loop, and `damaged` means corrupt.",
     "",
-    "[grafana/sherd.json](grafana/sherd.json) is a Grafana dashboard: import it and choose the data source.",
-    "[prometheus/sherd.rules.yml](prometheus/sherd.rules.yml) contains alerting rules.",
+    "The guide has [alerting rules and a dashboard](../guide/monitoring.md#metrics-and-alerts).",
     "",
     "Histogram buckets are powers of two from 64 µs to 17 s. The durations of commands are approximate, because a node saves CPU",
     "time by reading the clock for each event-loop iteration and not for each command:",
@@ -377,9 +451,10 @@ export function metricsPage(definitions) {
     "- The commands of a transaction are recorded together with its `EXEC`, and each gets the duration of the `EXEC`.",
   ];
   for (const group of new Set(definitions.map((definition) => definition.heading))) {
-    lines.push("", `## ${group}`, "", "| metric | type | labels | description |", "|---|---|---|---|");
+    lines.push("", `## ${group}`, "", "| metric | description | labels |", "|---|---|---|");
     for (const { name, type, labels, help } of definitions.filter((definition) => definition.heading === group)) {
-      lines.push(`| \`${name}\` | ${type} | ${labels.map((label) => `\`${label}\``).join(", ")} | ${cell(help)} |`);
+      if (type !== typeByName(name)) throw new Error(`the name ${name} does not show that it is a ${type}`);
+      lines.push(tableRow([code(name), help, labels.map(code).join(", ")]));
     }
   }
   return `${lines.join("\n")}\n`;
