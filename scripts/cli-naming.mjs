@@ -22,7 +22,7 @@ export const NAMING_A_CLUSTER = [
   "",
   "- `--url`, `--host` or a port's flag replaces all of `SHERD_URL`, so its password never goes to another host. The other",
   "  variables still apply.",
-  "- A certificate turns TLS on, whatever the scheme. `--tls-ca`, `--tls-cert` and `--tls-key` are aliases of `--ca`, `--cert`",
+  "- A certificate turns TLS on, whatever the scheme. Except in `sherd proxy`, `--tls-ca`, `--tls-cert` and `--tls-key` are aliases of `--ca`, `--cert`",
   "  and `--key`.",
   "- `--port` and `--http-port` name exactly one port.",
   "- If `SHERD_URL` or `SHERD_MACHINES` chooses what a command changes, the command first names it.",

@@ -108,8 +108,7 @@ export function commandsPage(commands, families) {
     "`COMMAND INFO` reports further flags, and `COMMAND DOCS` the Redis or Valkey version that introduced a command.",
     "The subcommand `HELP` is not listed.",
     "",
-    "On the [RESP port](../guide/concepts.md#ports), a command may use [any keys](../guide/guarantees.md#atomicity). On the cluster port, its keys must be in one",
-    "hash slot, and commands such as `SCAN` and `DBSIZE` cover only [the node's part](command-differences.md#commands-on-the-whole-keyspace).",
+    "The port decides [which keys a command may use together](../guide/guarantees.md#atomicity), and [what `SCAN` and `DBSIZE` cover](command-differences.md#commands-on-the-whole-keyspace).",
     "",
     "With [`respPortMode: single`](clients.md#the-mode-of-the-resp-port), the commands on this node's subscribers and connections cover all nodes.",
   ];
