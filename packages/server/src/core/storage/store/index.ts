@@ -26,7 +26,7 @@
  * - Write batches run one at a time, in the order in which they were queued. Each has a sequence number, and the store
  *   refuses to open if one of the last BATCH_MARKERS_KEPT numbers is missing.
  * - The engine stores each database under its own 4-byte key prefix (`prefixes.ts`). FLUSHDB switches to a new prefix,
- *   and prefixes are never reused, so no operation in flight mixes rows from before and after it.
+ *   and no prefix is reused while it has rows, so no operation in flight mixes rows from before and after it.
  * - Rows are deleted by a command, or because their prefix is recorded as garbage. They are never deleted because they
  *   look orphaned.
  * - An in-memory key index knows every key, even if its row is only in the engine. Looking up a missing key, or

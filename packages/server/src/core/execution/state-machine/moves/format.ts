@@ -23,7 +23,7 @@ export interface OwnedRange extends SlotRange {
 }
 
 /**
- * Row versions are positions in one shard's log, so a key could get the same version again after a move. WATCH
+ * Row versions belong to one shard, so a key could get the same version again after a move. WATCH
  * therefore adds this offset. The offsets of eight consecutive epochs lie far apart, and below the versions that the
  * coordinator uses.
  */

@@ -108,7 +108,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     {
       name: "time",
       syntax: "TIME",
-      summary: "Returns the node's Unix time as seconds and microseconds.",
+      summary: "Returns the cluster's Unix time as seconds and microseconds.",
       since: "2.6.0",
       arity: 1,
       flags: ["loading", "stale", "fast"],

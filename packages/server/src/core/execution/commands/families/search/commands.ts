@@ -84,7 +84,7 @@ export const searchCommands: Readonly<
   alter: define({
     name: "ft.alter",
     syntax: "FT.ALTER index SCHEMA ADD field [AS name] type [option ...] [field ...]",
-    summary: "Adds fields to an index. The shards build it again, and searches wait for that.",
+    summary: "Adds fields to an index. The shards build it again, and searches of the new fields wait for that.",
     since: "8.0.0",
     complexity: "O(S) for S shards",
     arity: -6,
