@@ -1,17 +1,18 @@
 /**
- * Proxies of 0.8.0 and of this release keep their promise while the nodes are upgraded from 0.8.0 and rolled back, each
- * after a kill (needs npm).
+ * Old and new proxies keep their promise while the nodes are upgraded from each release that has a proxy, rolled back,
+ * and upgraded again, each after a kill, and while the upgrade is finished (needs npm).
  *
  * Counters, ordered pipelines and searches run on three shards. The new proxies use lanes once the nodes offer them.
  */
 import { RespConnection } from "@sherd/client";
 import { type ProxyProcess, sherd } from "@sherd/testkit";
+import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { textOf } from "../harness/counters.ts";
 import { run } from "../harness/external-programs.ts";
 import { startTestProxy } from "../harness/proxy.ts";
-import { historyHasRelease, releasedSherd } from "../harness/released.ts";
+import { historyHasRelease, RELEASES, releasedSherd } from "../harness/released.ts";
 import { Loops } from "../harness/reshard/loops.ts";
 
 /** With three shards, each has one of these hash tags. */
@@ -69,9 +70,11 @@ async function laneCommandsOf({ host, httpPort }: ProxyProcess): Promise<number>
   return Number(/^sherd_proxy_lane_commands_total (\d+)/m.exec(metrics)?.[1]);
 }
 
-test("no client of an old or a new proxy sees an error, or has a write lost or doubled", async ({ skip }) => {
+const WITH_PROXY = RELEASES.slice(RELEASES.indexOf("0.8.0"));
+
+test.for(WITH_PROXY)("from %s, no client sees an error, or has a write lost or doubled", async (release, { skip }) => {
   if (!(await historyHasRelease())) skip("the git history lacks the releases");
-  const old = await releasedSherd("0.8.0");
+  const old = await releasedSherd(release);
   const upgraded = new Set<string>();
   const cli = (name: string): string | undefined => (upgraded.has(name) ? undefined : old);
   const cluster = await TestCluster.start({ preset: "redis", shards: 3, cli });
@@ -116,7 +119,7 @@ test("no client of an old or a new proxy sees an error, or has a write lost or d
   const listedVersions = async (): Promise<unknown> => (await cluster.status()).proxies?.versions;
 
   await awaitProgress();
-  expect(await laneCommands()).toEqual([0, 0]);
+  if (release === "0.8.0") expect(await laneCommands()).toEqual([0, 0]);
   expect(await listedVersions()).toBeUndefined();
   await replaceNodes((name) => upgraded.add(name));
   expect(await laneCommands()).not.toContain(0);
@@ -125,6 +128,12 @@ test("no client of an old or a new proxy sees an error, or has a write lost or d
     { version: null, proxies: 1 },
   ]);
   await replaceNodes((name) => upgraded.delete(name));
+  await replaceNodes((name) => upgraded.add(name));
+  const finish = await sherd("cluster", "upgrade", "--finish", "--http-port", `${cluster.firstNode.httpPort}`);
+  expect(finish).toMatchObject({ code: 0, output: expect.stringContaining(`level ${LEVEL_NEWEST}`) });
+  await awaitProgress();
+  await cluster.kill(cluster.firstNode.name);
+  await awaitProgress();
   console.log(await loops.stop());
 });
 
