@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { FaultyBuild } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import type { Caller } from "../../packages/chaos/src/clients/index.ts";
-import { MARGIN_MS } from "../../packages/chaos/src/limits.ts";
+import { MARGIN_MS, WAIT_MS_MAX } from "../../packages/chaos/src/limits.ts";
 import type { ChaosOptions } from "../../packages/chaos/src/options.ts";
 import { report } from "../../packages/chaos/src/report.ts";
 import { type ChaosHooks, type ChaosResult, faultCounts, runChaos } from "../../packages/chaos/src/run.ts";
@@ -93,12 +93,16 @@ test(
     const until = new Promise<void>((resolve) => {
       hung = resolve;
     });
-    // The clients go on while the leader hangs, and then its followers.
-    const hang = (): void => void Promise.all([caller?.call("hang", ["SET", "hang", "1"]), sleep(20_000)]).then(hung);
+    const hang = async (): Promise<void> => {
+      // The run's last fault still excuses errors while the cluster recovers from it.
+      await sleep(2 * WAIT_MS_MAX);
+      // The clients go on while the leader hangs, and then its followers.
+      await Promise.all([caller?.call("hang", ["SET", "hang", "1"]), sleep(20_000)]);
+    };
     const result = await run(
       { ...OPTIONS, rounds: 1 },
       {
-        print: (line) => void (line.endsWith("no more faults") && hang()),
+        print: (line) => void (line.endsWith("no more faults") && hang().then(hung)),
         wrapCaller: (one, at) => (at === 1 ? (caller = one) : one),
         until,
         cli: faulty.cli,
