@@ -185,6 +185,19 @@ describe("the operator's env", () => {
     expect(variablesAfter(shell, second.path("operator/env"), edited)["AWS_REGION"]).toBe("mine");
   });
 
+  test("exports the storage variables, and keeps no copy of a secret that it has withdrawn", async () => {
+    const { path } = await created();
+    const environmentAfter = (script: string): string =>
+      execFileSync("sh", ["-uc", `${script}; env`, path("operator/env")], {
+        env: { PATH: process.env["PATH"] },
+        encoding: "utf8",
+      });
+    expect(environmentAfter('. "$0"').split("\n")).toEqual(
+      expect.arrayContaining(Object.entries(BACKUP.variables).map((entry) => entry.join("="))),
+    );
+    expect(environmentAfter('. "$0"; export AWS_PROFILE=me; . "$0"')).not.toContain(SECRET);
+  });
+
   test("follows a folder that has moved, in bash", async () => {
     const { top, path } = await created();
     renameSync(path("operator"), join(top, "moved"));
@@ -240,6 +253,13 @@ describe("a renewal", () => {
     await renewSetup(context);
     expect(warnings.map((warning) => warning.split(" lacks the password ")[0])).toEqual(stale.map(path));
     expect(warnings.join()).not.toContain("edited-password");
+  });
+
+  test("names a file whose password merely contains the edited one", async () => {
+    const { context, path, read, warnings } = await created();
+    writeFileSync(path("operator/passwords/backup"), read("operator/passwords/backup").slice(0, 32));
+    await renewSetup(context);
+    expect(warnings.join()).toContain(`${path("a/backup.env")} lacks the password`);
   });
 
   test("completes a setup of which only the operator's folder exists", async () => {

@@ -23,8 +23,9 @@ function filesWithPasswords(setup: Setup): (readonly [path: string, user: string
 /** Returns a warning for each such file. The caller must have written the folders. */
 export function stalePasswords(setup: Setup): string[] {
   return filesWithPasswords(setup).flatMap(([path, user]) => {
-    const [text, password] = [readSetupFile(path), passwordOf(setup, user)];
-    if (text.includes(password) || text.includes(hashOf(password))) return [];
+    // Whole words are compared, because the new password may be a part of the old one.
+    const [words, password] = [readSetupFile(path).split(/[^\w.-]+/), passwordOf(setup, user)];
+    if (words.includes(password) || words.includes(hashOf(password))) return [];
     return `${path} lacks the password in ${operatorPath(setup, "passwords", user)}. \`sherd init\` changes no password, so edit one of the two files. In a running cluster, first add a new password with ACL SETUSER.`;
   });
 }
