@@ -1,5 +1,8 @@
-import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { noticeOf } from "../scripts/notice.mjs";
 
 const read = (path: string): string => readFileSync(new URL(`../packages/${path}`, import.meta.url), "utf8");
 const notice = read("server/wasm/NOTICE");
@@ -45,4 +48,20 @@ test.each(["leveldb", "lua"])("the NOTICE names the libraries that %s.wasm is li
   const libraries = [...read(`${module}/build.sh`).matchAll(/ -l([\w+]+)/g)].map((match) => match[1] as string);
   expect(libraries).toContain("c");
   for (const library of libraries) expect(notice).toContain(sources[library] ?? `lib${library}`);
+});
+
+test("a bundled library needs a license, and a subdirectory's license is added to it", () => {
+  const top = mkdtempSync(join(tmpdir(), "sherd-notice-"));
+  onTestFinished(() => rmSync(top, { recursive: true }));
+  const root = join(top, "node_modules/@scope/library");
+  mkdirSync(join(root, "vendor"), { recursive: true });
+  writeFileSync(
+    join(root, "package.json"),
+    JSON.stringify({ name: "@scope/library", version: "1.0.0", license: "MIT" }),
+  );
+  const modules = [join(top, "own.js"), join(root, "vendor/index.js")];
+  expect(() => noticeOf(modules)).toThrow("@scope/library has no license file");
+  writeFileSync(join(root, "LICENSE.md"), "outer\n");
+  writeFileSync(join(root, "vendor/COPYING"), "inner\n");
+  expect(noticeOf(modules)).toBe("@scope/library 1.0.0 (MIT)\n\nouter\n\ninner\n");
 });

@@ -1,8 +1,10 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { FAULTS, type FaultName } from "./faults.ts";
 import { compare } from "./load.ts";
 import { SYSTEMS, type SystemName } from "./systems.ts";
 import { fullTable, headlineTable, type Run } from "./tables.ts";
+import { SENTINEL, SERVER } from "./valkey.ts";
 
 test("only an acknowledged job can be lost, and a job that is stored three times is one doubled job", () => {
   expect(compare([0, 1, 2, 3], [3, 1, 1, 9, 1])).toEqual({ acknowledged: 4, lost: 2, doubled: 1 });
@@ -30,4 +32,13 @@ test("the README's table has totals and median pauses, also for the faults that 
   const text = headlineTable(systems.flatMap((system) => faults.flatMap((fault) => runsOf(system, fault))));
   expect(text).toContain("| is killed | 0 lost, 1.2 s | 0 lost, 3 doubled, 1.2 s | 0 lost, 1.2 s |");
   expect(text).toContain("| is cut off for 10 s | **1,800 lost**, 1.2 s | 0 lost, 3 doubled, 1.2 s | 0 lost, 1.2 s |");
+});
+
+test("the manual names the settings that Valkey has", () => {
+  const page = readFileSync(new URL("../../../../docs/run/performance.md", import.meta.url), "utf8");
+  const row = page.split("\n").find((line) => line.startsWith("| Valkey | The servers have")) ?? "";
+  const named = Array.from(row.matchAll(/`(.+?)`/g), ([, setting]) => setting);
+  const settings = Object.entries({ ...SERVER, ...SENTINEL }).map((entry) => entry.join(" "));
+  expect(named).toHaveLength(5);
+  expect(settings).toEqual(expect.arrayContaining(named));
 });

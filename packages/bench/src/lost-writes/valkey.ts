@@ -13,11 +13,13 @@ const FIRST_MASTER = THREE_HOSTS[0] as string;
 const WAIT_MS_MAX = 90_000;
 const POLL_MS = 200;
 
+type Settings = Readonly<Record<string, string | number>>;
+
 /** A master that has lost its replicas refuses writes as early as it can. The lag is counted in whole seconds. */
-const SERVER = { ...AOF, "min-replicas-to-write": 1, "min-replicas-max-lag": 1 };
+export const SERVER: Settings = { ...AOF, "min-replicas-to-write": 1, "min-replicas-max-lag": 1 };
 
 /** The sentinels ping once a second. The defaults, 30 s and 3 minutes, would make each pause last half a minute. */
-const SENTINEL = { "down-after-milliseconds": 1_000, "failover-timeout": 10_000 };
+export const SENTINEL: Settings = { "down-after-milliseconds": 1_000, "failover-timeout": 10_000 };
 
 /**
  * The client asks the sentinels again if its server is silent or refuses a write. It resends nothing by itself, because

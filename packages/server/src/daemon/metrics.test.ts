@@ -148,6 +148,12 @@ test("docs/run/metrics.md matches the definitions", () => {
   );
 });
 
+test("the page of metrics refuses a name that suggests another type", () => {
+  const gauges = metricDefinitions.filter(({ type }) => type === "gauge");
+  const misnamed = gauges.map((gauge) => ({ ...gauge, name: `${gauge.name}_total` }));
+  expect(() => metricsPage(misnamed)).toThrow("does not show that it is a gauge");
+});
+
 /** Returns the metrics that a PromQL expression uses. */
 const askedBy = (expr: string): readonly string[] =>
   expr.match(/\b(?!sherd_cluster\b)(?:sherd|process|nodejs)_[a-z0-9_]+/g) ?? [];

@@ -1,0 +1,1 @@
+export function noticeOf(modules: readonly string[]): string;
