@@ -199,7 +199,7 @@ function commandSection(help, command, shared, isSetting, firstCommands) {
     ...sharedOptionLines(command, shared),
     ...taskTable(help, command),
     ...commonArguments(help, command).map(
-      ([name, text]) => `In the subcommands, ${name} is ${text.replace(/^(?!an? )/, "a ")}.`,
+      ([name, text]) => `In the subcommands, the argument ${name} is ${text.replace(/^(?!an? )/, "a ")}.`,
     ),
     ...examplesOf(command),
   ];

@@ -430,7 +430,7 @@ export function metricsPage(definitions) {
     "`nodejs_...` metrics are included. Counters start at 0 when the process starts and never decrease: `CONFIG RESETSTAT` does",
     "not reset them. A [proxy](proxy.md#monitoring) serves the metrics of the last two sections.",
     "",
-    "A metric is a counter if its name ends in `_total`, a histogram if it ends in `_duration_seconds`, and otherwise a gauge.",
+    "A metric of these tables is a counter if its name ends in `_total`, a histogram if it ends in `_duration_seconds`, and otherwise a gauge.",
     "",
     "Besides the [concepts](../guide/concepts.md), the tables use these terms:",
     "",
