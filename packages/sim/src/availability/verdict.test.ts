@@ -36,6 +36,18 @@ test.each<[string, boolean, readonly Entry[]]>([
   ["another leader is busy", false, [["leader busy", { group: 2 }]]],
   ["the client's node starts", true, [["starting", { host: "a" }, 19_000, 20_001]]],
   ["the client's node has started", false, [["starting", { host: "a" }, 19_000, 19_999]]],
+  ["the client's node has not loaded the users", false, [["users not loaded", { host: "a" }]]],
+  ["that node needs the meta group, which is down", true, [["users not loaded", { host: "a" }], ...OTHER_GROUP_DOWN]],
+  ["only another node needs the meta group", false, [["users not loaded", { host: "b" }], ...OTHER_GROUP_DOWN]],
+  [
+    "the meta group has failed after that node had loaded the users",
+    false,
+    [
+      ["users not loaded", { host: "a" }, 19_000, 21_000],
+      ["down", { host: "d" }, 22_000],
+      ["down", { host: "e" }, 22_000],
+    ],
+  ],
   ["the quorum needs a snapshot", true, [["down", { host: "c" }], replica("needs a snapshot", "b")]],
   ["the quorum has a stopped replica", true, [["down", { host: "c" }], replica("replica stopped", "b")]],
   [
@@ -72,6 +84,7 @@ test.each<[string, boolean, readonly Entry[]]>([
   ["another group is locked and has no quorum", false, [replica("keys locked", "d", 2), ...OTHER_GROUP_DOWN]],
 ])("%s: excused is %s", (_, isExcused, entries) => {
   const record = new FaultRecord();
+  record.setVoters(0, [["c", "d", "e"]], 0);
   record.setVoters(1, [["a", "b", "c"]], 0);
   record.setVoters(2, [["c", "d", "e"]], 0);
   record.add("leading", { host: "c", group: 1 }, 0);

@@ -1,3 +1,4 @@
+import { META_GROUP } from "sherd/core/base";
 import { type Cause, type FaultRecord, failsItsPlace, type Period } from "../evidence/index.ts";
 
 export const SERVES = "a shard serves within 5 s once it has a working quorum";
@@ -28,6 +29,10 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
   if (outage.length > 0) return outage;
   const { fromMs, untilMs } = wait;
   const causes = record.during(wait);
+  const unloaded = causes
+    .filter(({ kind, place }) => kind === "users not loaded" && place.host === wait.host)
+    .flatMap((cause) => outageOfMetaGroup(record, wait, cause));
+  if (unloaded.length > 0) return unloaded;
   const overloads = causes.filter(({ kind }) => kind === "leader overloaded");
   const delays = [
     ...overloads,
@@ -51,6 +56,12 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
     ...causes.filter(({ kind }) => kind === "message lost" || kind === "slow reads under locks"),
   ];
   return elsewhere.length === 0 ? [] : [...locks, ...elsewhere];
+}
+
+/** Returns the causes that have kept the client's node from the meta group while it needed that group. */
+function outageOfMetaGroup(record: FaultRecord, { host, fromMs, untilMs }: Wait, need: Period): readonly Cause[] {
+  const period = { fromMs: Math.max(fromMs, need.fromMs), untilMs: Math.min(untilMs, need.untilMs) };
+  return record.causesOfOutage({ ...period, host, group: META_GROUP });
 }
 
 /**

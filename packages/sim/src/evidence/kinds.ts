@@ -14,6 +14,8 @@ const FAILS_ITS_PLACE = {
   "disk full": true,
   /** The disk may have lost acknowledged data. This lasts, although the node may go on serving. */
   "disk damaged": false,
+  /** The meta group has not recorded the node's start yet, so the node cannot check its clients. */
+  "users not loaded": false,
   "clock wrong": false,
   "clock drifting": false,
   // A link, in one direction

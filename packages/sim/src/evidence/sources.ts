@@ -34,6 +34,7 @@ export function hostSource(world: World, simHost: SimHost): Source {
     const isNew = hasStarted(simHost, simHost.starts);
     if (process === undefined || isNew) report("down", place);
     if (process !== undefined && (isNew || !hasJoined(node))) report("starting", place);
+    if (node?.mapIsCurrent === false) report("users not loaded", place);
     if (process?.paused === true) report("paused", place);
     if (disk.isHung) report("disk hung", place);
     const isEngineDelayed = process !== undefined && hasDelayed(process, process.delayedEngineRequests);
