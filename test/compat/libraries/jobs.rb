@@ -23,7 +23,24 @@ def wait_until
   Timeout.timeout(120) { sleep 0.1 until yield }
 end
 
+# Sidekiq's heartbeat goes on during its shutdown, and could register the process again after it has left.
+module LastHeartbeat
+  LOCK = Mutex.new
+
+  def heartbeat
+    LOCK.synchronize { super unless @has_left }
+  end
+
+  def clear_heartbeat
+    LOCK.synchronize do
+      @has_left = true
+      super
+    end
+  end
+end
+
 if Sidekiq.server?
+  Sidekiq::Launcher.prepend(LastHeartbeat)
   Sidekiq.options[:poll_interval_average] = 0.5
 else
   ENV["REDIS_URL"] = "redis://#{ARGV[0]}:#{ARGV[1]}/0"
