@@ -71,8 +71,10 @@ async function laneCommandsOf({ host, httpPort }: ProxyProcess): Promise<number>
 }
 
 const WITH_PROXY = RELEASES.slice(RELEASES.indexOf("0.8.0"));
+/** The test may first have to build the release. This limit is for a test that is stuck. */
+const LIMIT = { timeout: 1_200_000 };
 
-test.for(WITH_PROXY)("from %s, no client sees an error, or has a write lost or doubled", async (release, { skip }) => {
+test.for(WITH_PROXY)("from %s, no error occurs, and no write is lost or doubled", LIMIT, async (release, { skip }) => {
   if (!(await historyHasRelease())) skip("the git history lacks the releases");
   const old = await releasedSherd(release);
   const upgraded = new Set<string>();
