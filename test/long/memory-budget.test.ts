@@ -14,7 +14,9 @@ const NODE = "node-1";
 const BUDGET_MIB = 384;
 const DATA_BYTES = Number(process.env["SHERD_TEST_DATA_MIB"] ?? 1_024) * MIB;
 /** docs/run/scaling.md states this size. */
-const LOG_MIB_MAX = 384;
+const SEGMENTS_MIB_MAX = 384;
+/** The file `log/position` has two blocks. */
+const LOG_MIB_MAX = SEGMENTS_MIB_MAX + (2 * 4_096) / MIB;
 /** Each size gets an equal part of the data. They cover rows in the arena, and values that have their own buffer. */
 const VALUE_SIZES = [1_000, 4_000, 30_000, 500_000];
 const IN_FLIGHT_BYTES = 4 * MIB;
