@@ -91,6 +91,14 @@ test("--finish sends the lost nodes to one node, and waits until the level is en
   expect(asked).toHaveLength(1);
 });
 
+test.each([[[]], [["--finish"]]])("upgrade %j gives no verdict on a node of a later release", async (more) => {
+  const { flags, asked } = await cluster([LEVEL_NEWEST, LEVEL_NEWEST + 1, LEVEL_NEWEST]);
+  const { code, out, err } = await runCli(register, [...flags, ...more]);
+  expect([code, out, asked]).toEqual([2, "", []]);
+  expect(err).toMatch(`node-2 supports format level ${LEVEL_NEWEST + 1}`);
+  expect(err).toMatch("Install the version of sherd that node-2 runs");
+});
+
 test("--finish prints the node's reason for a rejection", async () => {
   const { flags } = await cluster([LEVEL_NEWEST, LEVEL_NEWEST, LEVEL_NEWEST], "-ERR node-3 cannot be reached");
   expect(await runCli(register, [...flags, "--finish"])).toEqual({

@@ -55,6 +55,7 @@ async function upgrade(options: UpgradeOptions): Promise<Outcome> {
   }
   const client = adminClient(options, options.finish === true ? "changes" : "reads");
   let status = await client.status();
+  refuseNewerNodes(status);
   if (options.finish !== true || isFinished(status)) return { ok: true, ...fieldsOf(status), lines: describe(status) };
   const refusal = await pollUntil(
     { timeoutMs: ELECTION_MS_MAX },
@@ -70,6 +71,17 @@ async function upgrade(options: UpgradeOptions): Promise<Outcome> {
   }
   const problem = `The upgrade did not finish within ${FINISH_MS_MAX / 1_000} s. ${LATER}`;
   return { ok: false, problem, ...fieldsOf(status) };
+}
+
+/** This release knows no level above its own, so it cannot tell how far the upgrade to such a level has come. */
+function refuseNewerNodes({ nodes }: ClusterStatus): void {
+  const newer = nodes.find(({ levels }) => levels !== undefined && levels.newest > LEVEL_NEWEST);
+  if (newer === undefined) return;
+  throw new SherdError(
+    "SHERD_OPERATION_FAILED",
+    `${newer.name} supports format level ${newer.levels?.newest}, but this command knows only the levels up to ${LEVEL_NEWEST}.`,
+    { advice: `Nothing was changed. Install the version of sherd that ${newer.name} runs, and run the command again.` },
+  );
 }
 
 const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
