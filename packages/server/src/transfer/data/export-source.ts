@@ -53,7 +53,9 @@ export const describeNoSnapshot = (reason: string): string =>
   `not a snapshot, so different keys may be from different moments: ${reason}\n`;
 
 export const noSnapshot = (store: Store, reason: string): SherdError =>
-  new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${reason}`);
+  new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${reason}`, {
+    advice: "Correct that cause, and run the command again.",
+  });
 
 /** Takes a cluster snapshot. If the store provides none, the returned source scans the store's keys instead. */
 export async function openSource(store: Store, { users, requiresSnapshot }: SourceOptions = {}): Promise<ExportSource> {

@@ -4,6 +4,7 @@ import { SNAPSHOT_ROWS_CODEC } from "../../../core/execution/state-machine/index
 import type { KeyedRows, PinnedRows } from "../../../core/storage/store/index.ts";
 import { flush, makeKeyspace } from "../../../core/storage/store/testing/steps.ts";
 import { row, World } from "../../../core/storage/store/testing/world.ts";
+import { openSource } from "../export-source.ts";
 import type { Store } from "../store/store.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
 
@@ -43,4 +44,17 @@ test("a backup passes tombstones in requests of limited work, and misses no key"
   );
   await snapshot.close();
   expect([names, counts]).toEqual([kept, [0, 2, 0, 0, 1]]);
+});
+
+test("a backup of a cluster with a later format level advises that release, and says nothing of writes", async () => {
+  const store = {
+    name: "node-1",
+    topology: { kind: "sherd" },
+    call: async () => ["1-1", 0, LEVEL_NEWEST + 1, [], "cluster"],
+    callOnce: async () => "OK",
+  };
+  await expect(openSource(store as unknown as Store, { requiresSnapshot: "if-possible" })).rejects.toMatchObject({
+    detail: expect.stringContaining("needs the cluster's version of sherd"),
+    advice: expect.not.stringContaining("write"),
+  });
 });

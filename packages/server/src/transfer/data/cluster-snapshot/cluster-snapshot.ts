@@ -87,7 +87,8 @@ export class ClusterSnapshot {
     const snapshot = new ClusterSnapshot(store, listOf(reply));
     if (LEVELS.includes(snapshot.level)) return snapshot;
     await snapshot.close();
-    return { reason: "The cluster's rows have a newer format than this version of sherd reads.", isAvoidable: true };
+    const reason = "The cluster's rows have a newer format, so this machine needs the cluster's version of sherd.";
+    return { reason, isAvoidable: true };
   }
 
   /**
