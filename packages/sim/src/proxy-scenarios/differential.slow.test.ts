@@ -55,13 +55,16 @@ const VARIES = /ttl$|expiretime$|rand|^spop$|^xinfo$|^xpending$|^object$|^memory
 const END = "$3\r\nend\r\n";
 
 const ordered = sharedSite(3);
+/** Without their hash tag, the keys are in several shards. */
+const [NO_TAG, TAG] = ["", "{k}"];
 
 describe.each([
-  ["one shard", sharedSite(1), undefined, "2"],
-  ["ordered shards", ordered, undefined, "3"],
-  ["unordered shards", sharedSite(3, { orderedPipelines: false }), undefined, "2"],
-  ["a proxy that orders by slot", ordered, "slot", "3"],
-] as const)("%s", (_name, siteOf, orderedPipelines, protocol) => {
+  ["one shard", sharedSite(1), undefined, "2", [NO_TAG]],
+  // An ordered round uses a lane only if all its keys are in one shard.
+  ["ordered shards", ordered, undefined, "3", [NO_TAG, TAG]],
+  ["unordered shards", sharedSite(3, { orderedPipelines: false }), undefined, "2", [NO_TAG]],
+  ["a proxy that orders by slot", ordered, "slot", "3", [NO_TAG]],
+] as const)("%s", (_name, siteOf, orderedPipelines, protocol, tags) => {
   test.each(Object.entries(FAMILIES))("%s", (_family, sequences) => {
     const run = new LaneScenario(siteOf(), { orderedPipelines });
     const { site } = run;
@@ -76,11 +79,10 @@ describe.each([
       client.events!.onClose();
       return client.received;
     };
-    const compare = (generated: readonly plain.Command[], lossEvery: number, chunk: number): void => {
-      // Without their hash tag, the keys are in several shards.
+    const compare = (generated: readonly plain.Command[], lossEvery: number, chunk: number, tag: string): void => {
       const commands = generated
         .filter(([name]) => !VARIES.test(name!))
-        .map((command) => command.map((arg) => arg.replace("{k}", "")));
+        .map((command) => command.map((arg) => arg.replace(TAG, tag)));
       const [direct, proxied] = [site.direct(), run.connect()];
       const expected = repliesOf(direct, () => {
         for (const command of commands) direct.ask(command);
@@ -103,13 +105,11 @@ describe.each([
       site.onWrite = undefined;
       expect(actual.split("\r\n")).toEqual(expected.split("\r\n"));
     };
-    fc.assert(
-      fc.property(sequences, fc.constantFrom(2, 3, Number.POSITIVE_INFINITY), fc.constantFrom(2, 7, 1_000), compare),
-      {
-        numRuns: scaled(10),
-        endOnFailure: true,
-      },
-    );
+    const [losses, chunks] = [fc.constantFrom(2, 3, Number.POSITIVE_INFINITY), fc.constantFrom(2, 7, 1_000)];
+    for (const tag of tags) {
+      const property = fc.property(sequences, losses, chunks, fc.constant(tag), compare);
+      fc.assert(property, { numRuns: scaled(10), endOnFailure: true });
+    }
     expect(run.proxy.counts.repeats).toBeGreaterThan(0);
     expect(run.proxy.counts.laneCommands).toBeGreaterThan(laneCommands);
   });
