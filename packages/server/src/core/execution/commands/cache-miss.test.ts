@@ -188,3 +188,16 @@ test("every command aborts without effect after a cache miss", () => {
     "Add these to a generator or to OTHER_COMMANDS.",
   ).toEqual([]);
 });
+
+const NUMBERS = Array.from({ length: 400 }, (_, at) => `${at}`);
+
+test.each([
+  ["sinter {k}a {k}b", "sadd"],
+  ["zinter 2 {k}a {k}b", "zadd"],
+  ["zunionstore {k}c 2 {k}a {k}b", "zadd"],
+])("%s aborts after a cache miss, although a later key has the wrong type", (line, add) => {
+  const rows = new ColdRows();
+  rows.run(add, "{k}a", ...NUMBERS);
+  rows.run("set", "{k}b", "x");
+  expect(runWithMisses(rows, line.split(" "))).toBe(true);
+});

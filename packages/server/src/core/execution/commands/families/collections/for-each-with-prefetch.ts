@@ -1,6 +1,7 @@
 import { inRanges, type Steps } from "../../../../base/index.ts";
 import { CommandAborted } from "../../../../storage/btree/index.ts";
 import { integer } from "../../machinery/replies/replies.ts";
+import { ReplyError } from "../../machinery/runtime/abort.ts";
 import { type CommandContext, type Handler, type Reply } from "../../types.ts";
 import type { Edit } from "./in-place-editor.ts";
 
@@ -58,10 +59,16 @@ export function* forEachInSteps<T>(
 
 /**
  * Call this with an error that is about to be thrown again. If it is a cache miss, `readAhead` runs until it misses a
- * page itself. It does not run at a limit, where its charges could change the command's error.
+ * page itself, or finds an error, which the command's next run reports. It does not run at a limit, where its charges
+ * could change the command's error.
  */
 export function readAheadAfter(error: unknown, context: CommandContext, readAhead: () => void): void {
-  if (error instanceof CommandAborted && context.charge(0)) prefetch({ prefetch: readAhead }, [undefined], 0, 1);
+  if (!(error instanceof CommandAborted && context.charge(0))) return;
+  try {
+    readAhead();
+  } catch (later) {
+    if (!(later instanceof CommandAborted || later instanceof ReplyError)) throw later;
+  }
 }
 
 /**
