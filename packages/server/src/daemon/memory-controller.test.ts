@@ -261,6 +261,28 @@ test("if freed memory leaves RSS, the row cache gets the reserves, and yields wh
   expect(peakOver(200)).toBeLessThan(384 * MIB);
 });
 
+test.each([20, 25, 30, 35])(
+  "%d MiB of garbage per tick fit into the smallest budget, and the cache recovers",
+  (mib) => {
+    const node = new Model(384, undefined, true);
+    const peakOver = (ticks: number, garbageMib: number): number => {
+      let peak = 0;
+      for (let tick = 0; tick < ticks; tick += 1) {
+        node.residentBytes = 104 * MIB + node.engineBytes + node.heapBytes + garbageMib * MIB;
+        peak = Math.max(peak, node.residentBytes);
+        node.run(1, garbageMib);
+      }
+      return peak;
+    };
+    peakOver(200, 1);
+    const full = node.cacheBytes;
+    peakOver(10, mib);
+    expect(peakOver(200, mib)).toBeLessThan(384 * MIB);
+    peakOver(2_400, 1);
+    expect(node.cacheBytes).toBeGreaterThan(full - 2 * MIB);
+  },
+);
+
 test("searches take their memory from the row cache at once", () => {
   const node = new Model(1_024);
   const full = node.cacheBytes;

@@ -22,6 +22,8 @@ const SEARCH_DECAY = 0.98;
 const SEARCH_FRACTION = 1 / 3;
 /** The part of the budget that stays free for what RSS gains after the row cache has filled. */
 const MARGIN_FRACTION = 1 / 32;
+/** The heap's growth within a tick is remembered for about a minute. */
+const BURST_DECAY = 0.999;
 /** When RSS is within this part of the budget, less garbage is tolerated. */
 const NEAR_BUDGET_FRACTION = 1 / 16;
 /** Search indexes need memory in bursts, for their batches and merges, which the lowest measurement does not show. */
@@ -94,6 +96,10 @@ export class MemoryController implements BudgetUse {
   /** The largest size of the heap whose memory the process may still hold, and can reuse. */
   #heapPeakBytes = 0;
   #unexplainedBytes = 0;
+  #lastHeapBytes = Number.POSITIVE_INFINITY;
+  #lastCachedBytes = 0;
+  /** The most that the heap has recently grown from one tick to the next, apart from the growth of the caches. */
+  #burstBytes = 0;
   #searchBytes = 0;
   #ticksSinceTrim = 0;
   /** The lowest RSS since the last trim. */
@@ -121,9 +127,10 @@ export class MemoryController implements BudgetUse {
     const { memtableBytes } = this.#budget;
     this.#trimIfDue();
     const heapBytes = users.heap.bytes();
-    const heapBytesMax = this.#measureHeapLimit(heapBytes);
     const rows = users.rows();
     const cachedBytes = rows.cacheBytes + rows.keyIndexBytes;
+    this.#measureBurst(heapBytes, cachedBytes);
+    const heapBytesMax = this.#measureHeapLimit(heapBytes);
     const othersBytes = heapBytes - cachedBytes - Math.min(rows.memtableBytes, memtableBytes);
     if (this.#hasJustCollected || othersBytes < this.#othersBytes) this.#othersBytes = othersBytes;
     const hasIndexes = users.hasIndexes?.() === true;
@@ -181,8 +188,16 @@ export class MemoryController implements BudgetUse {
     const unexplainedBytes = Math.min(Math.max(0, heldBytes - heapBytes), totalBytes * UNEXPLAINED_FRACTION_MAX);
     this.#unexplainedBytes += UNEXPLAINED_WEIGHT * (unexplainedBytes - this.#unexplainedBytes);
     // The engine can grow by a flush at once.
-    const reservedBytes = this.#unexplainedBytes + flushBytes + totalBytes * MARGIN_FRACTION;
-    return Math.min(limitIfReturnedMax, totalBytes - outsideBytes - reservedBytes);
+    const marginBytes = flushBytes + Math.max(totalBytes * MARGIN_FRACTION, this.#burstBytes);
+    return Math.min(limitIfReturnedMax, totalBytes - outsideBytes - this.#unexplainedBytes - marginBytes);
+  }
+
+  /** Large values make garbage so fast that the heap can outgrow the margin of a small budget before the next tick. */
+  #measureBurst(heapBytes: number, cachedBytes: number): void {
+    const grownBytes = heapBytes - this.#lastHeapBytes - Math.max(0, cachedBytes - this.#lastCachedBytes);
+    this.#lastHeapBytes = heapBytes;
+    this.#lastCachedBytes = cachedBytes;
+    this.#burstBytes = Math.max(Math.min(grownBytes, this.#garbageBytes), BURST_DECAY * this.#burstBytes);
   }
 
   /**
