@@ -48,6 +48,20 @@ describe.each([
   [5, "slot"],
   [5, "no"],
 ])("%i shards with ordered-pipelines %s", (shards, order) => {
+  test("a read that replies with ERR is repeated outside the log, and the writes behind it run once", () => {
+    const site = new Site(shards);
+    for (const [number, host] of site.hosts.entries()) {
+      const [client, other] = [site.open(host, order), site.open(host, order)];
+      const pipelineOf = (key: string): Line[] => [`INCR ${key}`, "XINFO STREAM {a}none", `INCR ${key}`, `INCR ${key}`];
+      // The two pipelines share an entry, so the checker sees that the rest of the first one has not run there.
+      other.send(...pipelineOf(`{a}other${number}`));
+      const replies = client.ask(...pipelineOf(`{a}${number}`));
+      expect(replies).toEqual(["1", expect.stringMatching(/^-ERR no such key/), "2", "3"]);
+    }
+    expect(site.runs.get("xinfo|stream")).toBeGreaterThan(0);
+    site.scenario.checkReplicas();
+  });
+
   test("a read beyond the limits sees exactly the writes before it, on every node", () => {
     const site = new Site(shards);
     for (const [number, host] of site.hosts.entries()) {

@@ -1,4 +1,4 @@
-import { assert, crc32, LEVEL_1, latin1, type Slot } from "sherd/core/base";
+import { assert, crc32, LEVEL_1, latin1, rulesAt, type Slot } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import {
   ABORTED,
@@ -9,11 +9,12 @@ import {
   needsCoordinator,
   Overlay,
   type RowEdit,
+  type RunResult,
   runHandler,
   slotFor,
   type TransactionSlices,
 } from "sherd/core/execution/commands";
-import type { RowContext, ShardPages } from "sherd/core/execution/state-machine";
+import { needsOrdinaryRead, type RowContext, type ShardPages } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { Replica } from "sherd/core/replication/replica";
 import { abortCommand } from "sherd/core/storage/btree";
@@ -70,8 +71,11 @@ const isEscalatedBy = (context: CommandContext & AbortCause): boolean =>
   context.isWithinLimits === false && context.abortError !== undefined && needsCoordinator(context.abortError());
 
 /** A shard escalates such a read after its handler has returned. */
-const exceedsLimitsOfLog = (spec: CommandSpec, { isWithinLimits }: CommandContext & AbortCause): boolean =>
-  isLoggedRead(spec) && isWithinLimits === false;
+function exceedsLimitsOfLog(spec: CommandSpec, context: CommandContext & AbortCause, reply: RunResult): boolean {
+  if (!isLoggedRead(spec)) return false;
+  if (context.isWithinLimits === false) return true;
+  return reply !== ABORTED && rulesAt(context.level).logsAnyRead && needsOrdinaryRead(spec, reply);
+}
 
 /** The recorded effects of a command on its rows. */
 interface Watched {
@@ -105,7 +109,7 @@ function observeRun(spec: CommandSpec, run: Run, watcher: NodeWatcher, component
     }
     const { rows, changes } = seen;
     if (reply !== ABORTED || isRefused(context)) {
-      const isEscalated = (reply === ABORTED && isEscalatedBy(context)) || exceedsLimitsOfLog(spec, context);
+      const isEscalated = (reply === ABORTED && isEscalatedBy(context)) || exceedsLimitsOfLog(spec, context, reply);
       const effect = isEscalated ? ESCALATED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const { group, stateMachine } = replicaOf(context, componentsOf);
       const lsn = context.level === LEVEL_1 ? lsnAt(context.version, 0) : nextLsnOf(stateMachine.applied);

@@ -181,7 +181,7 @@ export {
   slotKeysBytes,
 } from "./keyspace/listed-slots.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
-export { boundedReadLimitsOf, runBoundedRead, runBoundedWrite } from "./limits/bounded-read.ts";
+export { boundedReadLimitsOf, needsOrdinaryRead, runBoundedRead, runBoundedWrite } from "./limits/bounded-read.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./limits/command-limits.ts";
 export * from "./moves/export-format.ts";
 export {

@@ -43,6 +43,10 @@ const hasErrorOfPath = (spec: CommandSpec, reply: Reply, isScript: boolean): boo
     ? reply.items.some((item) => mayBeCausedByPath(item, false))
     : mayBeCausedByPath(reply, isScript);
 
+/** Whether a bounded read that has stayed within its limits must still be repeated as an ordinary one, for its reply. */
+export const needsOrdinaryRead = (spec: CommandSpec, reply: Reply): boolean =>
+  hasErrorOfPath(spec, reply, spec.hasUndeclaredKeys === true) || replyBytes(reply) > LOGGED_READ_REPLY_BYTES_MAX;
+
 /** The context must have begun with `boundedReadLimitsOf`. The result is ABORTED only after a cache miss. */
 export function runBoundedRead(
   context: CommandContext & CommandBudget & { readonly hasCacheMiss: boolean },
@@ -58,8 +62,7 @@ export function runBoundedRead(
   const { firstError, isWithinLimits } = context;
   if (firstError !== undefined && firstError !== READ_OVER_LIMITS && needsCoordinator(firstError))
     return NEEDS_COORDINATOR;
-  const isComplete = reply !== ABORTED && isWithinLimits && !hasErrorOfPath(spec, reply, isScript);
-  if (isComplete && replyBytes(reply) <= LOGGED_READ_REPLY_BYTES_MAX) return reply;
+  if (reply !== ABORTED && isWithinLimits && !needsOrdinaryRead(spec, reply)) return reply;
   coverageProbe("pipeline: read exceeds the limits of the log");
   return READ_OVER_LIMITS;
 }
