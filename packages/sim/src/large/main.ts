@@ -7,6 +7,8 @@ import { Writers } from "./writers.ts";
 const SEED = 1_000_000_000n;
 const NODES_PER_MACHINE = 4;
 const QUIESCE_MS = 7_000;
+/** A new leader becomes quiescent after 4 s, and leaderships still move for some seconds after the bootstrap. */
+const SINCE_ELECTION_MS = 5_000;
 const SAMPLE_MS = 3_000;
 
 const [nodes = 100, shards = 3 * nodes] = process.argv.slice(2).map(Number);
@@ -38,7 +40,12 @@ function phase(name: string, run: () => object | void): void {
 
 function idle(name: string): void {
   writers.isPaused = true;
-  large.runFor(QUIESCE_MS);
+  const startMs = world.nowMs;
+  let [elections, electedMs] = [cluster.elections.length, startMs];
+  large.waitUntil("the end of the elections", () => {
+    if (cluster.elections.length !== elections) [elections, electedMs] = [cluster.elections.length, world.nowMs];
+    return world.nowMs - startMs >= QUIESCE_MS && world.nowMs - electedMs >= SINCE_ELECTION_MS;
+  });
   phase(name, () => large.runFor(SAMPLE_MS));
   writers.isPaused = false;
 }
