@@ -145,6 +145,16 @@ test("a subscriber is closed before it gets a message that follows a lost one", 
   expect(subscriber).toMatchObject({ replies: [], isClosed: true });
 });
 
+test("a subscriber is closed although a script's message arrives behind a lost PUBLISH", () => {
+  const { scenario, leader, second, third, open, subscribe } = start();
+  const [reached, skipped] = [subscribe(leader), subscribe(third)];
+  intercept(third, second);
+  expect(open(second).ask("PUBLISH c lost", script("later", "a"))).toBe("1");
+  scenario.runFor(4_000);
+  expect(skipped).toMatchObject({ replies: ["later"], isClosed: true });
+  expect(reached).toMatchObject({ replies: ["lost", "later"], isClosed: false });
+});
+
 test("a node whose map is older than a peer's records its message, because a node may have joined", () => {
   const { scenario, leader, second, third, open } = start();
   const client = open(second);

@@ -12,6 +12,13 @@ export interface Message {
    * It becomes undefined when the connection's proxy moves, because the messages of two nodes have no order.
    */
   readonly after: Message | undefined;
+  /**
+   * Like `after`, but for a script's message, which has another source than the PUBLISH. If a link has lost that one, a
+   * node may deliver this one before it closes its subscribers. The PUBLISH must still not arrive later.
+   */
+  readonly afterOtherSource?: Message | undefined;
+  /** The node that runs that PUBLISH, unless a proxy chooses it. No link can delay the PUBLISH for its subscribers. */
+  readonly publishingHost?: SimHost | undefined;
   /** How often it may arrive. A PUBLISH runs with each attempt of its client or proxy, and a script only once. */
   copiesMax: number;
   isAcknowledged: boolean;

@@ -124,7 +124,8 @@ export class Publisher {
     const previous = this.#lastPublished;
     const second = {
       ...this.#message(false),
-      get after() {
+      publishingHost: this.#usesProxy ? undefined : this.#host,
+      get afterOtherSource() {
         return previous?.();
       },
     };

@@ -28,6 +28,8 @@ export class Subscriber {
   /** The first time at which the promise held for the present connection's node. */
   #promisedMs = Number.POSITIVE_INFINITY;
   readonly #copies = new Map<Message, number>();
+  /** The missing messages that a later one has overtaken. The connection must end without them. */
+  readonly #overtakenBy = new Map<Message, Message>();
 
   constructor(world: World, host: SimHost, ledger: Ledger, isActive: boolean) {
     this.#isActive = isActive;
@@ -90,6 +92,7 @@ export class Subscriber {
     this.#sinceMs = Number.POSITIVE_INFINITY;
     this.#promisedMs = Number.POSITIVE_INFINITY;
     this.#copies.clear();
+    this.#overtakenBy.clear();
     this.start();
   }
 
@@ -112,7 +115,12 @@ export class Subscriber {
         "a message arrives at most once",
         `${text} has arrived ${copies} times on ${this.#host.name}`,
       );
-    const { after } = message;
+    const { after, afterOtherSource } = message;
     if (after !== undefined && this.#lacks(after)) throw this.#violation(`${after.text}, which came before ${text}`);
+    const later = this.#overtakenBy.get(message);
+    if (later !== undefined) throw this.#violation(`${text} until after ${later.text}, which it came before`);
+    if (afterOtherSource === undefined || this.#copies.has(afterOtherSource)) return;
+    const isLocal = !isProxied && message.publishingHost === this.#host;
+    if (isLocal || this.#lacks(afterOtherSource)) this.#overtakenBy.set(afterOtherSource, message);
   }
 }
