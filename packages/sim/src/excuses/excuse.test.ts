@@ -15,6 +15,10 @@ type Example = Partial<Circumstances> & { readonly error?: string };
 /** For each row, an error of the server that it matches, and the facts that it asks for. */
 const EXAMPLES: Readonly<Record<string, Example>> = {
   outage: { error: "CLUSTERDOWN The shard has no leader (shard 1)" },
+  "coordinator cut off from a shard": {
+    error: "CLUSTERDOWN The request needs shard 2, which does not answer; it had no effect",
+    groups: [GROUP, OTHER_GROUP],
+  },
   "outage during a write": { error: "INDETERMINATE the outcome is not known" },
   "new leader during a session's write": { error: "INDETERMINATE the outcome is not known", command: "sherd.once" },
   "new leader during a session's refusal": {
@@ -76,6 +80,10 @@ const PLACES: Readonly<Record<Need["at"], readonly [Place, Place?]>> = {
   group: [{ host: "c" }, { host: "x" }],
   node: [{ host: "a" }, { host: "b" }],
   leader: [{ host: "b" }, { host: "c" }],
+  leaders: [
+    { host: "b", to: "x" },
+    { host: "b", to: "y" },
+  ],
   proxy: [
     { host: "proxy", to: "a" },
     { host: "other proxy", to: "x" },

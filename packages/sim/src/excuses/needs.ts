@@ -7,6 +7,7 @@ const PLACES = {
   group: "at the client's node or a voter of the group",
   node: "at the client's node",
   leader: "at the group's leader",
+  leaders: "on a link between the leaders of two of the groups",
   proxy: "at the proxy, its links or its node",
   key: "for the key",
   anywhere: "anywhere",
@@ -58,6 +59,14 @@ function causesAt(at: Need["at"], circumstances: Circumstances, record: FaultRec
       return services.flatMap(({ group }) =>
         leadersOf(group, all).flatMap((leader) => all.filter((cause) => isAtLeader(cause, leader))),
       );
+    case "leaders": {
+      const leaders = (circumstances.groups ?? [undefined]).flatMap((group) => leadersOf(group, all));
+      return all.filter((cause) =>
+        [cause.place.host, cause.place.to].every((end) =>
+          leaders.some((leader) => leader.place.host === end && overlap(cause, leader)),
+        ),
+      );
+    }
     case "proxy":
       return all.filter(({ place: { host, to, group } }) =>
         to === undefined
@@ -76,11 +85,12 @@ function causesAt(at: Need["at"], circumstances: Circumstances, record: FaultRec
 const leadersOf = (group: number | undefined, causes: readonly Cause[]): Cause[] =>
   causes.filter(({ kind, place }) => kind === "leading" && (group === undefined || place.group === group));
 
-const isAtLeader = ({ place, fromMs, untilMs }: Cause, leader: Cause): boolean =>
-  place.host === leader.place.host &&
-  (place.group ?? leader.place.group) === leader.place.group &&
-  fromMs <= leader.untilMs &&
-  leader.fromMs <= untilMs;
+const overlap = (left: Period, right: Period): boolean => left.fromMs <= right.untilMs && right.fromMs <= left.untilMs;
+
+const isAtLeader = (cause: Cause, leader: Cause): boolean =>
+  cause.place.host === leader.place.host &&
+  (cause.place.group ?? leader.place.group) === leader.place.group &&
+  overlap(cause, leader);
 
 /**
  * Returns what has kept a leader from its quorum or from the client's node. If the record knows no leader, any voter may

@@ -89,6 +89,9 @@ const afterPause = (row: Row): Row => ({ ...row, clientOf: "proxy", when: (it) =
 
 const OF_NODES: Table = {
   outage: hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) /, "faults", ...OUTAGE)),
+  "coordinator cut off from a shard": hidden(
+    refusal(/^CLUSTERDOWN The request needs shard \d+/, "faults", need("failure", "leaders", RECOVERY_MS)),
+  ),
   // A node leaves the repetition of a write in a client's session to that client, also after a leadership transfer.
   // It replies as soon as it has lost the old leader, which may be before the new one is elected.
   "new leader during a session's write": hidden({
