@@ -103,7 +103,7 @@ export class DiskMonitor {
     return {
       state: this.#state,
       oldest: this.#ages.oldest,
-      syncMs: this.#latency.ms,
+      syncMs: this.#judgedSyncMs,
       peerSyncMs: this.#peerSyncMs(),
       backoffMs: this.#backoff.remainingMs,
       faultyPeers: [...this.#reports].flatMap(([node, { state }]) => (state === "ok" ? [] : { node, state })),
@@ -190,8 +190,13 @@ export class DiskMonitor {
       if (node !== self && links.isUp(node)) links.send(node, encodeDiskReport(report));
   }
 
+  /** A busy thread blurs the latency. A disk becomes slow by the lower bound, and recovers by the upper one. */
+  get #judgedSyncMs(): number | undefined {
+    return this.#state === "slow" ? this.#latency.upperMs : this.#latency.ms;
+  }
+
   #findState(nowMs: number): DiskState {
-    const syncMs = this.#latency.ms ?? 0;
+    const syncMs = this.#judgedSyncMs ?? 0;
     const isSlow = syncMs >= SLOW_SYNC_MS && this.arePeersFaster(syncMs) === true;
     this.#slowSinceMs = isSlow ? (this.#slowSinceMs ?? nowMs) : undefined;
     const ageMs = this.#ages.oldest?.ageMs ?? 0;

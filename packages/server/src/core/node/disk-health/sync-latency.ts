@@ -13,8 +13,11 @@ export const upperMedian = (values: readonly number[]): number | undefined =>
 
 /** The recent latency of WAL writes. It comes from real writes, so an idle node has none. */
 export class SyncLatency {
+  /** The disk is at least this slow. */
   ms: number | undefined;
-  #windows: { readonly endMs: number; readonly meanMs: number }[] = [];
+  /** The disk is at most this slow. This includes the delays that a busy thread has caused. */
+  upperMs: number | undefined;
+  #windows: { readonly endMs: number; readonly meanMs: number; readonly upperMs: number }[] = [];
   #start = { atMs: Number.NEGATIVE_INFINITY, count: 0, sumUs: 0, iterations: new DurationHistogram() };
 
   /**
@@ -32,11 +35,14 @@ export class SyncLatency {
     const writes = count - start.count;
     if (writes > 0) {
       const delayUs = Math.min(busy.sumUs, writes * ITERATIONS_PER_WRITE * busy.quantileUs(1));
-      this.#windows.push({ endMs: nowMs, meanMs: Math.max(0, sumUs - start.sumUs - delayUs) / writes / 1_000 });
+      const meanMs = Math.max(0, sumUs - start.sumUs - delayUs) / writes / 1_000;
+      this.#windows.push({ endMs: nowMs, meanMs, upperMs: (sumUs - start.sumUs) / writes / 1_000 });
     }
     start.iterations.add(busy);
     this.#start = { atMs: nowMs, count, sumUs, iterations: start.iterations };
     this.#windows = this.#windows.filter(({ endMs }) => nowMs - endMs < WINDOW_AGE_MS_MAX).slice(-WINDOWS);
-    this.ms = this.#windows.length < WINDOWS ? undefined : upperMedian(this.#windows.map(({ meanMs }) => meanMs));
+    const windows = this.#windows.length < WINDOWS ? [] : this.#windows;
+    this.ms = upperMedian(windows.map(({ meanMs }) => meanMs));
+    this.upperMs = upperMedian(windows.map(({ upperMs }) => upperMs));
   }
 }
