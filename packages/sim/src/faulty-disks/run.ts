@@ -99,7 +99,7 @@ class Run extends Harness {
     "one WAL is slow again and again": (victim) => {
       const [firstMs, secondMs] = [this.#measureReturn(victim), this.#measureReturn(victim)];
       if (secondMs < firstMs + 8_000)
-        throw new Violation(SETTLE, `${victim.name} led again after ${firstMs} ms, and then after ${secondMs} ms`);
+        throw new Violation(SETTLE, `${victim.name} could lead after ${firstMs} ms, and then after ${secondMs} ms`);
     },
     "all WALs are slow": () => {
       this.#slowDown(this.hosts, "WAL write", this.#random.pick([100, 300, 430, 800]));
@@ -136,14 +136,20 @@ class Run extends Harness {
     this.waitUntil(`${victim.name} leads again`, () => leads(victim));
   }
 
-  /** Slows the WAL until the node leads nothing. Returns the time from the end of that fault until it leads again. */
+  /**
+   * Slows the WAL until the node leads nothing, and waits until it leads again. Returns the time from the end of the
+   * fault until it may lead. The rest is left out, because a leader stays while its own node's clients use it most.
+   */
   #measureReturn(victim: SimHost): number {
     this.#slowDown([victim], "WAL write", 200);
     this.waitUntil(`${victim.name} leads nothing`, () => !leads(victim));
     victim.heal();
     const healedMs = this.world.nowMs;
+    const mayLead = (): boolean => leads(victim) || victim.node?.components.eligibility.isIneligible === false;
+    this.waitUntil(`${victim.name} may lead again`, mayLead);
+    const elapsedMs = this.world.nowMs - healedMs;
     this.waitUntil(`${victim.name} leads again`, () => leads(victim));
-    return this.world.nowMs - healedMs;
+    return elapsedMs;
   }
 
   #checkServiceWithout(victim: SimHost, forMs: number): void {
