@@ -191,6 +191,14 @@ describe("an outage", () => {
   });
 });
 
+test("a link between two successive leaders of one group does not cut the coordinator off", () => {
+  const record = healthyRecord();
+  record.add("leading", { host: "c", group: GROUP }, 0, SENT_MS - 1);
+  record.add("link cut", { host: "b", to: "c" }, 0);
+  const example = EXAMPLES["coordinator cut off from a shard"];
+  expect(judge({ ...REQUEST, host: "a", error: "", ...example }, record).isAllowed).toBe(false);
+});
+
 test("a handover ends only the watches of its slots", () => {
   const record = healthyRecord();
   record.add("slots handed over", { slots: { from: 5, to: 7 } }, SENT_MS, SENT_MS);

@@ -61,11 +61,13 @@ function causesAt(at: Need["at"], circumstances: Circumstances, record: FaultRec
       );
     case "leaders": {
       const leaders = (circumstances.groups ?? [undefined]).flatMap((group) => leadersOf(group, all));
-      return all.filter((cause) =>
-        [cause.place.host, cause.place.to].every((end) =>
-          leaders.some((leader) => leader.place.host === end && overlap(cause, leader)),
-        ),
-      );
+      return all.filter((cause) => {
+        const ledBy = (host: string | undefined): Cause[] =>
+          leaders.filter((leader) => leader.place.host === host && overlap(cause, leader));
+        return ledBy(cause.place.host).some((one) =>
+          ledBy(cause.place.to).some((other) => one.place.group !== other.place.group),
+        );
+      });
     }
     case "proxy":
       return all.filter(({ place: { host, to, group } }) =>
