@@ -15,7 +15,7 @@ spec:
       terminationGracePeriodSeconds: 45
       initContainers:
         - name: proxy
-          image: registry.example/sherd:0.10.0
+          image: registry.example/sherd:0.11.0
           # This makes it a sidecar, which starts before the application and stops after it.
           restartPolicy: Always
           # Clients connect to 127.0.0.1:6379. Probes arrive at the pod's address; with IPv6, use "[::]:7081".

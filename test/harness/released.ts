@@ -14,6 +14,7 @@ const HISTORY = {
   "0.7.0": { commit: "e0600e5e", level: 7 },
   "0.8.0": { commit: "9a9572e8", level: 8 },
   "0.9.0": { commit: "b06a292b", level: 8 },
+  "0.10.0": { commit: "e37532b9", level: 9 },
 } as const;
 export type Release = keyof typeof HISTORY;
 export const RELEASES = Object.keys(HISTORY) as readonly Release[];

@@ -6,7 +6,7 @@
  * Each Raft group stores its level in its replicated state, and raises it with a log entry, so all its replicas switch
  * at the same index. The level is not taken from the cluster map, because replicas see a new map at different times.
  *
- * Levels 1 to 8 have been released and never change. Their entries are applied by the same rules for ever, bugs
+ * Levels 1 to 9 have been released and never change. Their entries are applied by the same rules for ever, bugs
  * included, because a replica of an older release may apply the same entries. Code that depends on a level asks for a
  * named rule (rules.ts), because `LEVEL_NEWEST` may rise with a later release.
  */
@@ -30,13 +30,15 @@ export const LEVEL_7: Level = 7;
 export const LEVEL_8: Level = 8;
 /** The level of release 0.10.0. */
 const LEVEL_9: Level = 9;
+/** The level of release 0.11.0. */
+const LEVEL_10: Level = 10;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
-export const LEVEL_NEWEST: Level = LEVEL_9;
+export const LEVEL_NEWEST: Level = LEVEL_10;
 /** All levels that this version knows, in ascending order. */
 export const LEVELS: readonly Level[] = Array.from({ length: LEVEL_NEWEST }, (_, at) => at + 1);
 
 /** True if a release has written the level. Tests hold such a level to the files that `npm run freeze` has recorded. */
-export const isFrozenLevel = (level: Level): boolean => level <= LEVEL_8;
+export const isFrozenLevel = (level: Level): boolean => level <= LEVEL_9;
 
 /** True if this version can upgrade from the level. */
 export const isOlderLevel = (level: Level): boolean => level < LEVEL_NEWEST;

@@ -13,7 +13,7 @@ type Optional<Field extends keyof CommandSpec> = Partial<Pick<CommandSpec, Field
  * A format level written as a number. `LEVEL_NEWEST` deliberately does not have this type: it rises with new releases,
  * and a command's level must never change.
  */
-export type FixedLevel = 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
+export type FixedLevel = 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
 
 /** Where a command's keys are among its arguments. */
 export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "numkeysAt" | "keysAfterKeyword" | "keySpecs">;
