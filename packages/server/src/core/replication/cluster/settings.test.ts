@@ -17,6 +17,7 @@ const RELEASED = {
   6: "readOnly",
   7: "pagedScans respPortMode closeWhenCutOff replicaCopyRate",
   8: "",
+  9: "",
 };
 
 test.each(Object.keys(RELEASED).map(Number))("at level %i, exactly the settings of its release are stored", (level) => {
