@@ -8,8 +8,8 @@
  * Invariants
  * - The messages of one source are delivered in order, and at most once.
  * - A message is acknowledged only when every node has confirmed it, or when a group's log has it or a record of it.
- * - With `respPortMode: single`, a node closes its subscribers if it skips a message, lacks one for too long, or does not
- *   hear how far a group's log has got.
+ * - A node closes its subscribers if it skips a message, lacks one for too long, or does not hear how far a group's log
+ *   has got.
  *
  * This folder does not match channels (`service/pubsub` does), and does not cover keyspace notifications.
  */

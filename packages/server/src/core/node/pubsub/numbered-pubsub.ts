@@ -26,7 +26,6 @@ const PUBLISH_IN_FLIGHT_BYTES_MAX = 4 * MIB;
 const PUBLISH_OVERHEAD_BYTES = 512;
 
 const NO_SUBSCRIBERS: LocalSubscribers = {
-  missNothing: false,
   isEmpty: true,
   backlog: { isBehind: false, lateMessages: 0 },
   countOf: () => 0,
@@ -101,7 +100,7 @@ export class NumberedPubSub {
   get confirms(): boolean {
     const { self, map } = this.#deps;
     const isAlone = map.current.nodes.size === 1 && map.current.nodes.has(self);
-    return !isAlone && this.#subscribers.missNothing && this.#isNumbered;
+    return !isAlone && this.#isNumbered;
   }
 
   /** Sends a message to all other nodes that are reachable now, in order and at most once. */

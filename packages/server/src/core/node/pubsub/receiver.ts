@@ -14,8 +14,6 @@ const PROCESSES_MAX: number = 2 * NODES_MAX;
 
 /** What a node's subscriptions show to this folder. */
 export interface LocalSubscribers {
-  /** The node has `respPortMode: single`, so it confirms its clients' messages, and closes subscribers who miss one. */
-  readonly missNothing: boolean;
   readonly isEmpty: boolean;
   /** Whether the node is behind with its deliveries, and a count of the messages that have added to that. */
   readonly backlog: { readonly isBehind: boolean; readonly lateMessages: number };
@@ -118,8 +116,7 @@ export class MessageReceiver {
   }
 
   closeSubscribers(why: string): void {
-    const subscribers = this.#deps.subscribers();
-    if (subscribers.missNothing) subscribers.closeAll(why);
+    this.#deps.subscribers().closeAll(why);
   }
 
   onGap(from: NodeId, group: GroupId, source: Source, number: number, mayAsk: boolean): void {

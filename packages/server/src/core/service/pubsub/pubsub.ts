@@ -68,7 +68,6 @@ export class PubSub implements LocalSubscribers {
   readonly publishers: WaitingClients = new WaitingClients();
   readonly hold: SubscriptionHold;
   readonly #node: NodeApi;
-  readonly #isSingleServer: () => boolean;
   /**
    * The keys of the channel maps come from `mapKeyOf`, which keeps very long names from colliding. Patterns do not need
    * that, because PATTERNS_STEPS_MAX allows only a few long ones.
@@ -82,9 +81,8 @@ export class PubSub implements LocalSubscribers {
   #patternSteps = 0;
 
   /** `outputBytes` is the share of the memory budget for unread output. */
-  constructor(node: NodeApi, outputBytes: number, isSingleServer: () => boolean, nowMs: () => number) {
+  constructor(node: NodeApi, outputBytes: number, nowMs: () => number) {
     this.#node = node;
-    this.#isSingleServer = isSingleServer;
     this.backlog = new DeliveryBacklog(node, outputBytes, nowMs);
     this.backlog.onRoundEnd(() => this.publishers.releaseAll());
     this.hold = new SubscriptionHold(nowMs);
@@ -99,10 +97,6 @@ export class PubSub implements LocalSubscribers {
   }
 
   // --- for the node, which notices lost messages
-
-  get missNothing(): boolean {
-    return this.#isSingleServer();
-  }
 
   get isEmpty(): boolean {
     return this.#bytes === 0;

@@ -119,7 +119,7 @@ export class SharedState {
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
     this.settings.start(serverInfo.parameters ?? []);
     const clockMs = (): number => serverInfo.uptimeMs();
-    this.pubsub = new PubSub(node, this.budget.outputBytes, () => this.serverInfo.respPortMode === "single", clockMs);
+    this.pubsub = new PubSub(node, this.budget.outputBytes, clockMs);
     this.monitors = new Monitors(this.pubsub);
     this.closingSockets = new ClosingSockets(node, clockMs);
     this.primary = new SentinelPrimary(node, this.pubsub, this.serverInfo);
