@@ -321,13 +321,15 @@ const CONFIGURATION_INTRODUCTION = [
 const tableRow = (columns) => `| ${columns.map(cell).join(" | ")} |`;
 const code = (text) => (text === "" ? "empty" : `\`${text}\``);
 
-function clusterSettingsSection({ CLUSTER_SETTINGS, NEW_CLUSTER_SETTINGS, PRESET_SETTINGS }) {
+function clusterSettingsSection({ CLUSTER_SETTINGS, NEW_CLUSTER_SETTINGS, PRESET_SETTINGS, SAFE_SETTINGS }) {
   const rows = Object.entries(CLUSTER_SETTINGS).map(([field, setting]) => {
     const { name, syntax, help, page } = setting;
     const shown = (value) => code(syntax.format(value));
+    const inCluster = SAFE_SETTINGS[field] ?? NEW_CLUSTER_SETTINGS[field] ?? setting.default;
+    const inRedis = PRESET_SETTINGS.redis[field] ?? inCluster;
     const defaults = [
-      shown(NEW_CLUSTER_SETTINGS[field] ?? setting.default),
-      ...(field in PRESET_SETTINGS.redis ? [`${shown(PRESET_SETTINGS.redis[field])} with the preset`] : []),
+      shown(inRedis),
+      ...(inRedis === inCluster ? [] : [`${shown(inCluster)} with the preset \`cluster\``]),
     ];
     return tableRow([`[${code(name)}](${page})`, syntax.values, defaults.join("; "), help]);
   });

@@ -30,11 +30,10 @@ test("each missing item disappears when its advice is followed, without a restar
   const observe = observer(cluster, options);
   await expect.poll(observe, POLLING).toEqual({ missing: MISSING_KINDS, open: ["a", "b"] });
   const { output } = await cluster.sherd("status", ...options());
-  expect(output).toMatch(/\n\nMissing for production:\n(- .+\n){5}\nWARNING: The cluster is open to other hosts/);
+  expect(output).toMatch(/\n\nMissing for production:\n(- .+\n){4}\nWARNING: The cluster is open to other hosts/);
   expect(output).toContain(`certificate of b (${HOSTS.b})`);
 
   const remedies: Record<MissingKind, () => unknown> = {
-    preset: () => cluster.send(login, /`(CONFIG SET .*?)`/.exec(output)?.[1] ?? ""),
     async password() {
       await cluster.send(login, `ACL SETUSER default >${PASSWORD}`);
       login.password = PASSWORD;
@@ -74,7 +73,7 @@ test("a node is not open if it requires certificates or has --insecure", async (
       observer(cluster, () => ["--url", HOSTS.a, ...flagsOf(files)]),
       POLLING,
     )
-    .toEqual({ missing: ["preset", "password", "backup", "begun"], open: undefined });
+    .toEqual({ missing: ["password", "backup", "begun"], open: undefined });
 });
 
 test.for([
@@ -83,7 +82,7 @@ test.for([
 ])("a cluster of `sherd start` that advertises $host lacks $missing", async ({ host, missing }, context) => {
   const cluster = await ExposedCluster.create(context);
   const addresses = ["--host", host, "--insecure"];
-  cluster.spawn("start", "--data", join(cluster.directory, "own"), "--nodes", "1", "--preset", "redis", ...addresses);
+  cluster.spawn("start", "--data", join(cluster.directory, "own"), "--nodes", "1", ...addresses);
   await expect
     .poll(
       observer(cluster, () => ["--url", host]),

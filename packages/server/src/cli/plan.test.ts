@@ -4,13 +4,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type ClusterFile, checkClusterFile, parseClusterFile } from "../planning/index.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
-import { PRESET_RECOMMENDATION } from "../planning/preset.ts";
 import { register } from "./plan.ts";
 import { runCli } from "./testing/run-cli.ts";
 
 test("plan gives consecutive ports to nodes on the same host", async () => {
   const { code, out, err } = await runCli(register, ["plan", "--nodes", "a=10.0.0.1,b=10.0.0.2,c=10.0.0.1,d=10.0.0.1"]);
-  expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining("recommends 2 for 4 nodes") });
+  expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining("slower") });
   const { nodes, replicas } = parseClusterFile(out, "printed");
   expect(replicas).toBe(3);
   expect(nodes.map(({ name, host, respPort, httpPort }) => [name, host, respPort, httpPort])).toEqual([
@@ -68,7 +67,8 @@ test.for([
 });
 
 test.for([
-  [5, "--replicas", "3"],
+  [1, "--replicas", "3"],
+  [5, "--preset", "cluster"],
   [1, "--shards", "recommended"],
   [3, "--shards", "recommended", "--replicas", "1"],
   [4, "--nodes-per-host", "4"],
@@ -81,22 +81,17 @@ test.for([
 test.each([
   ["--preset redis", /^$/],
   ["--preset redis --nodes-per-host 2", /^warning: .* slower .*\n.*`--ordered-pipelines slot`, which gives up .*\n$/],
-  ["--shards 1", /^For programs .*\n$/],
-  ["--shards 2", /\nwarning: .* in any order.*\n`CONFIG SET ordered-pipelines yes` .*\n$/],
+  ["--preset cluster --shards 1", /^$/],
+  ["--preset cluster", /^warning: .* in any order.*\n`CONFIG SET ordered-pipelines yes` .*\n$/],
 ])("plan %s warns in two lines if there are several shards", async (flags, warning) => {
   expect((await runCli(register, ["plan", "--nodes", ABC, ...flags.split(" ")])).err).toMatch(warning);
 });
 
-test("plan recommends the preset, and a number of shards only if the default has given another one", async () => {
-  const noteOf = async (...flags: string[]) =>
-    (await runCli(register, ["plan", "--nodes", ...flags])).err.split("warning: ")[0];
-  expect(await noteOf(ABC)).toBe(
-    `${PRESET_RECOMMENDATION} The cluster has the default of 5 shards, but sherd recommends 1 for 3 nodes. To get that number, add \`--shards recommended\`.\n`,
-  );
-  expect(await noteOf(ABC, "--shards", "5")).toBe(`${PRESET_RECOMMENDATION}\n`);
-  expect(await noteOf(ABC, "--preset", "redis")).toBe("");
-  expect(await noteOf(ABC, "--nodes-per-host", "2")).toBe(`${PRESET_RECOMMENDATION}\n`);
-  expect(await noteOf(`${ABC},d=10.0.0.4,e=10.0.0.5`, "--replicas", "1")).toBe(`${PRESET_RECOMMENDATION}\n`);
+test("the preset cluster writes no field, and a file that names it has the same id as one without", async () => {
+  const { out } = await runCli(register, ["plan", "--nodes", ABC, "--preset", "cluster"]);
+  expect(out).not.toContain("preset");
+  const named = checkClusterFile({ ...JSON.parse(out), preset: "cluster" }, "edited");
+  expect(bootstrapPlan(named)).toEqual(bootstrapPlan(parseClusterFile(out, "printed")));
 });
 
 test("shards on separate hosts start in copysets", async () => {

@@ -1,17 +1,16 @@
 import { randomBytes } from "node:crypto";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { REPLICAS_PER_GROUP_MAX, SherdError } from "../core/base/index.ts";
-import { type Preset } from "../core/replication/cluster/index.ts";
 import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
 import { type ClusterFile, checkClusterFile, formatClusterFile, readClusterFile } from "../planning/cluster-file.ts";
 import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "../planning/host-layout.ts";
+import { type PresetName, presetFieldOf } from "../planning/preset.ts";
 import { userPath } from "../platform/user-path.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { runSubcommand } from "./exit.ts";
 import {
   addLayoutOptions,
   initialShards,
-  noteRecommendations,
   presetOption,
   type ShardCount,
   shardsOption,
@@ -22,7 +21,7 @@ import { warnOfSeveralShards } from "./second-shard.ts";
 interface PlanOptions extends HostLayout {
   readonly nodes?: readonly NamedHost[];
   readonly extend?: string;
-  readonly preset?: Preset;
+  readonly preset: PresetName;
   readonly shards?: ShardCount;
   readonly replicas?: number;
 }
@@ -56,10 +55,7 @@ export function register(program: Command): void {
         const { extend } = options;
         const file = extend === undefined ? newFile(options) : extended(readClusterFile(userPath(extend)), options);
         process.stdout.write(formatClusterFile(file));
-        if (extend === undefined) {
-          noteRecommendations(options.shards, file, "add `--shards recommended`");
-          warnOfSeveralShards(file);
-        }
+        if (extend === undefined) warnOfSeveralShards(file);
         return EXIT.ok;
       }),
     );
@@ -77,7 +73,7 @@ function newFile(options: PlanOptions): ClusterFile {
   const shards = initialShards(options, options.nodes.length, replicas);
   return withAssignment(
     checkClusterFile(
-      { cluster: randomBytes(20).toString("hex"), preset: options.preset, shards, replicas, nodes },
+      { cluster: randomBytes(20).toString("hex"), preset: presetFieldOf(options.preset), shards, replicas, nodes },
       "The cluster",
     ),
   );

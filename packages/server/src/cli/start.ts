@@ -9,7 +9,7 @@ import { nodeEnvironment, type Resolved, settingNames, variableName } from "../d
 import { onStopSignals, terminalSignals } from "../daemon/stop-signals.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import type { ClusterFile } from "../planning/index.ts";
-import { PRESET_IGNORED, PRESET_RECOMMENDATION } from "../planning/preset.ts";
+import { PRESET_IGNORED, presetNameOf } from "../planning/preset.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf, print } from "../terminal/output.ts";
 import { runSubcommand } from "./exit.ts";
@@ -36,7 +36,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   const { openLocalCluster, checkPortsFree, checkSharedSettings, Launcher, LocalProxy } = await import(
     "../daemon/index.ts"
   );
-  const { nodes, shards, replicas, host, listen, preset, respPortMode } = resolved.values;
+  const { nodes, shards, replicas, host, listen, preset, respPortMode, proxyPort, reportedRole } = resolved.values;
   const data = resolved.values.data as string;
   const { clients } = tlsSettings(resolved.values);
   const cluster = await openLocalCluster({
@@ -49,6 +49,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
     preset,
     respPortMode,
     ports: resolved.values,
+    proxy: { inNewCluster: proxyPort === undefined && reportedRole !== "elected" },
   });
   try {
     const newClusterHost = cluster.created ? cluster.file.nodes[0]?.host : undefined;
@@ -58,9 +59,8 @@ async function start(resolved: Resolved): Promise<ExitCode> {
     const proxy = await LocalProxy.plan(cluster, resolved.values, { sherd, print });
     await cluster.save();
     print(describeBeginning(cluster, data));
-    if (cluster.created && preset === undefined) process.stderr.write(`${PRESET_RECOMMENDATION}\n`);
-    if (cluster.created && preset !== undefined) warnOfSeveralShards(cluster.file);
-    if (preset !== undefined && preset !== cluster.file.preset) process.stderr.write(`${PRESET_IGNORED}\n`);
+    if (cluster.created && cluster.file.preset !== undefined) warnOfSeveralShards(cluster.file);
+    if (preset !== undefined && preset !== presetNameOf(cluster.file)) process.stderr.write(`${PRESET_IGNORED}\n`);
     const launcher = new Launcher({
       file: cluster.file,
       clusterFile: cluster.path,
@@ -163,11 +163,11 @@ export function describeReady(
       (node) =>
         `  ${node.name}  RESP ${node.host}:${node.respPort}  cluster ${node.host}:${node.clusterPort}  gRPC ${node.host}:${node.grpcPort}  HTTP ${tls === undefined ? "http" : "https"}://${node.host}:${node.httpPort}`,
     ),
-    ...(proxy === undefined ? [] : [`  proxy   RESP ${socketText(proxy.host, proxy.port)}`]),
+    ...(proxy === undefined ? [] : [`  proxy   RESP ${socketText(proxy.host, proxy.port)}  (for applications)`]),
     `Console: ${tls === undefined ? "http" : "https"}://${socketText(first.host, first.httpPort)}/`,
     "Try:",
     `  redis-cli -h ${forClients.host} -p ${forClients.port}${tlsFlags(tls, "--cacert")} set greeting hello`,
-    `  ${self} get greeting --host ${first.host} --port ${first.respPort}${tlsFlags(tls, "--ca")}`,
+    `  ${self} get greeting --host ${forClients.host} --port ${forClients.port}${tlsFlags(tls, "--ca")}`,
     `  ${self} status --host ${first.host} --http-port ${first.httpPort}${tlsFlags(tls, "--ca")}`,
     "Press Ctrl-C to stop the cluster. Its data is kept.",
   ].join("\n");

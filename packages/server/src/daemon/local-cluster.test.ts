@@ -28,7 +28,7 @@ async function begin(options: Partial<LocalClusterOptions> = {}): Promise<LocalC
 test("the first start creates three nodes with consecutive ports, and the second start reuses them", async () => {
   const first = await begin();
   expect(first.created).toBe(true);
-  expect(first.file).toMatchObject({ shards: 5, replicas: 3 });
+  expect(first.file).toMatchObject({ preset: "redis", shards: 1, replicas: 3 });
   expect(first.file.nodes.map(({ name, host, respPort }) => [name, host, respPort])).toEqual([
     ["node-1", "127.0.0.1", 6379],
     ["node-2", "127.0.0.1", 6380],
@@ -51,7 +51,7 @@ test("a single node gets one replica, and requesting more replicas than nodes is
   await expect(open({ nodes: 1, replicas: 3 })).rejects.toThrow(
     /replicas: 3 replicas need 3 nodes, but there are only 1/,
   );
-  expect((await begin({ nodes: 1 })).file).toMatchObject({ replicas: 1, shards: 5 });
+  expect((await begin({ nodes: 1 })).file).toMatchObject({ replicas: 1, shards: 1 });
 });
 
 test("the error for an invalid host names the option, and no directory is created", async () => {
@@ -64,12 +64,12 @@ test("the error for an invalid host names the option, and no directory is create
 
 test.each([
   ["nodes", { nodes: 2 }, "has 3 nodes, not 2"],
-  ["shards", { shards: 6 }, "was created with --shards 5, so it cannot start with --shards 6"],
+  ["shards", { shards: 6 }, "was created with --shards 1, so it cannot start with --shards 6"],
   ["replicas", { replicas: 1 }, "was created with --replicas 3, so it cannot start with --replicas 1"],
 ])("changing the %s of an existing cluster is rejected", async (_, options, message) => {
   await begin();
   await expect(open(options)).rejects.toThrow(message);
-  expect((await begin({ nodes: 3, shards: 5, replicas: 3 })).created).toBe(false);
+  expect((await begin({ nodes: 3, shards: 1, replicas: 3 })).created).toBe(false);
 });
 
 test("after the number of replicas has changed, a start accepts the original number and the current one", async () => {
@@ -116,10 +116,10 @@ test("a port in use is reported with its node and option before anything starts"
   }
 });
 
-test("the mode single is remembered until another mode is given, and other modes are not", async () => {
+test("with the preset cluster, the mode single is remembered until another mode is given, and other modes are not", async () => {
   const modes = [];
   for (const respPortMode of ["single", undefined, undefined, "standalone", undefined] as const)
-    modes.push((await begin({ respPortMode })).respPortMode);
+    modes.push((await begin({ preset: "cluster", respPortMode })).respPortMode);
   expect(modes).toEqual(["single", "single", "single", "standalone", undefined]);
 });
 
@@ -129,6 +129,42 @@ test("a preset is kept for later starts, and so is a mode that overrides it", as
 });
 
 test("a preset does not change an existing cluster", async () => {
-  const { file } = await begin();
+  const { file } = await begin({ preset: "cluster" });
+  expect(file).toMatchObject({ shards: 5 });
   expect((await begin({ preset: "redis" })).file).toEqual(file);
+  expect((await begin()).file).toEqual(file);
+});
+
+const WITH_PROXY = { proxy: { inNewCluster: true } };
+const respPortsOf = ({ file }: LocalCluster) => [file.proxyPort, ...file.nodes.map(({ respPort }) => respPort)];
+
+test.each<[Partial<LocalClusterOptions>, (number | undefined)[]]>([
+  [{}, [6379, 6380, 6381, 6382]],
+  [{ ports: { respPort: 6400 } }, [6400, 6401, 6402, 6403]],
+  [{ preset: "cluster", respPortMode: "single" }, [6379, 6380, 6381, 6382]],
+  [{ preset: "cluster" }, [undefined, 6379, 6380, 6381]],
+  [{ respPortMode: "cluster" }, [undefined, 6379, 6380, 6381]],
+  [{ proxy: { inNewCluster: false } }, [undefined, 6379, 6380, 6381]],
+])("a new cluster with %j has the RESP ports %j, also at later starts", async (options, ports) => {
+  expect(respPortsOf(await begin({ ...WITH_PROXY, ...options }))).toEqual(ports);
+  expect(respPortsOf(await begin(WITH_PROXY))).toEqual(ports);
+  expect(respPortsOf(await begin({ ...WITH_PROXY, ports: options.ports ?? { respPort: 6379 } }))).toEqual(ports);
+  expect(respPortsOf(await begin({ proxy: { inNewCluster: false } }))).toEqual(ports);
+});
+
+test("the proxy moves with the RESP port, and stays in front of nodes that are added", async () => {
+  await begin(WITH_PROXY);
+  const moved = await begin({ ...WITH_PROXY, nodes: 4, ports: { respPort: 6500 } });
+  expect(respPortsOf(moved)).toEqual([6500, 6501, 6502, 6503, 6504]);
+});
+
+test("the port 0 gives the proxy a free port of its own, which it keeps", async () => {
+  const ports = respPortsOf(await begin({ ...WITH_PROXY, ports: { respPort: 0 } }));
+  expect(new Set(ports.filter((port) => (port ?? 0) > 1023)).size).toBe(4);
+  expect(respPortsOf(await begin(WITH_PROXY))).toEqual(ports);
+});
+
+test("a caller without a proxy gives its RESP port to the node", async () => {
+  await begin({ ...WITH_PROXY, nodes: 1 });
+  expect(respPortsOf(await begin({ ports: { respPort: 6379 } }))).toEqual([undefined, 6379]);
 });

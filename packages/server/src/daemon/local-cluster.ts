@@ -5,12 +5,12 @@ import { SherdError } from "../core/base/index.ts";
 import {
   decodeMap,
   membershipOf,
-  type Preset,
   RESP_PORT_MODES,
   type RespPortMode,
   SAVED_MAP_FILE,
 } from "../core/replication/cluster/index.ts";
 import {
+  ANY_PORT,
   type ClusterFile,
   type ClusterFileNode,
   checkClusterFile,
@@ -22,7 +22,7 @@ import {
   portsFrom,
   readClusterFile,
 } from "../planning/cluster-file.ts";
-import { defaultShards } from "../planning/preset.ts";
+import { defaultShards, type PresetName, presetFieldOf } from "../planning/preset.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { usingDirectory } from "./data-directory.ts";
 import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
@@ -47,11 +47,16 @@ export interface LocalClusterOptions {
   /** The address that the nodes listen on, if it differs from `host`. */
   readonly listen?: string | undefined;
   /** It is ignored if the cluster exists. */
-  readonly preset?: Preset | undefined;
-  /** It is kept for later starts if it is `single`, or if the cluster has a preset. */
+  readonly preset?: PresetName | undefined;
+  /** It is kept for later starts if it is `single`, or if the cluster has the preset `redis`. */
   readonly respPortMode?: RespPortMode | undefined;
   /** The ports of the first node. Each further node adds 1. With 0, each node gets a free port. */
   readonly ports: Partial<Record<PortName, number>>;
+  /**
+   * Set if the caller runs a proxy on the file's `proxyPort`. That port is then the given RESP port, and the nodes have the
+   * following ones. A new cluster gets such a port only with `inNewCluster`, and only if it presents itself as one server.
+   */
+  readonly proxy?: { readonly inNewCluster: boolean } | undefined;
 }
 
 export interface LocalCluster {
@@ -86,8 +91,8 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
     try {
       const found = existsSync(path) ? readClusterFile(path) : undefined;
       const asked = found === undefined ? newCluster(options) : sameCluster(found, options, path);
-      const nodes = await withFreePorts(asked.nodes, options.listen);
-      const file = checkClusterFile({ ...asked, nodes }, found === undefined ? "The cluster" : path);
+      const placed = await withPickedPorts(asked, options.listen);
+      const file = checkClusterFile(placed, found === undefined ? "The cluster" : path);
       const respPortMode =
         options.respPortMode ?? RESP_PORT_MODES.find((mode) => existsSync(modePath(options.data, mode)));
       const keepsMode = respPortMode === "single" || file.preset !== undefined;
@@ -111,6 +116,20 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       throw error;
     }
   });
+}
+
+async function withPickedPorts(file: ClusterFile, listen: string | undefined): Promise<ClusterFile> {
+  const { proxyPort } = file;
+  const proxy = proxyPort === undefined ? [] : [{ ...(file.nodes[0] as ClusterFileNode), respPort: proxyPort }];
+  const placed = await withFreePorts([...file.nodes, ...proxy], listen);
+  const nodes = placed.slice(0, file.nodes.length);
+  return proxyPort === undefined ? { ...file, nodes } : { ...file, nodes, proxyPort: placed.at(-1)?.respPort };
+}
+
+/** Returns the ports of the first node, if the proxy has the given RESP port. */
+function behindProxy<Ports extends LocalClusterOptions["ports"]>(ports: Ports): Ports {
+  const { respPort } = ports;
+  return respPort === undefined || respPort === ANY_PORT ? ports : { ...ports, respPort: respPort + 1 };
 }
 
 const modePath = (data: string, mode: RespPortMode): string => join(data, MODE_FILE_PREFIX + mode);
@@ -138,18 +157,22 @@ function checkForeign(data: string): void {
 
 function newCluster(options: LocalClusterOptions): ClusterFile {
   const count = options.nodes ?? LOCAL_NODES_DEFAULT;
-  const { preset } = options;
+  const preset = presetFieldOf(options.preset);
+  const isOneServer = options.respPortMode === undefined ? preset === "redis" : options.respPortMode === "single";
+  const hasProxy = options.proxy?.inNewCluster === true && isOneServer;
+  const ports = { ...DEFAULT_PORTS, ...options.ports };
   // The default is capped at the number of nodes. An explicit value above that number is an error.
   const replicas = options.replicas ?? Math.min(REPLICAS_DEFAULT, count);
   return {
     cluster: randomBytes(20).toString("hex"),
     ...(preset !== undefined && { preset }),
+    ...(hasProxy && { proxyPort: ports.respPort }),
     shards: options.shards ?? defaultShards(preset, count, replicas),
     replicas,
     nodes: Array.from({ length: count }, (_, at) => ({
       name: `node-${at + 1}`,
       host: options.host ?? LOOPBACK,
-      ...portsFrom({ ...DEFAULT_PORTS, ...options.ports }, at),
+      ...portsFrom(hasProxy ? behindProxy(ports) : ports, at),
     })),
   };
 }
@@ -199,13 +222,16 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
       `The cluster in ${path} has ${running} nodes, not ${wanted}: remove nodes with \`sherd cluster remove\` while it runs, or omit --nodes.`,
     );
   }
+  const hasProxy = options.proxy !== undefined && found.proxyPort !== undefined;
   const nodes = found.nodes.map((node, at) => ({
     ...node,
     ...(options.host === undefined ? {} : { host: options.host }),
-    ...portsFrom(options.ports, at),
+    ...portsFrom(hasProxy ? behindProxy(options.ports) : options.ports, at),
   }));
   for (let more = wanted - running; more > 0; more -= 1) nodes.push(newNode(nodes));
-  return { ...found, nodes };
+  const { respPort } = options.ports;
+  if (respPort === undefined || found.proxyPort === undefined) return { ...found, nodes };
+  return { ...found, nodes, proxyPort: hasProxy ? respPort : undefined };
 }
 
 /**

@@ -1,9 +1,11 @@
 import { SherdError } from "../core/base/index.ts";
-import { ANY_PORT, type ClusterFileNode, PORT_NAMES } from "../planning/cluster-file.ts";
+import { PROXY_LIMITS } from "../core/proxy/index.ts";
+import { type ClusterFileNode, PORT_NAMES } from "../planning/cluster-file.ts";
 import { ACCESS_VARIABLES, PROXY_VARIABLES } from "./client-variables.ts";
 import { type Child, Supervisor } from "./launcher.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 import { socketText, tryListen, withFreePorts } from "./ports.ts";
+import { RANGES } from "./proxy/settings.ts";
 import type { SettingValues } from "./settings/index.ts";
 import { tlsSettings } from "./tls.ts";
 
@@ -19,49 +21,61 @@ const FOREIGN_VARIABLES: readonly string[] = [
   ...Object.values(PROXY_VARIABLES),
 ];
 
-/** The proxy of `sherd start --proxy-port`. It listens on the nodes' host, and has their protection. */
+/** The proxy of `sherd start`. It listens on the nodes' host, and has their protection. */
 export class LocalProxy {
   readonly #nodes: readonly ClusterFileNode[];
+  readonly #ports: readonly number[];
   readonly #settings: SettingValues;
   readonly #options: LocalProxyOptions;
   #supervisor: Supervisor | undefined;
   #isStopped = false;
 
-  /** Returns undefined without the setting `proxyPort`. Throws if its port cannot be used. */
+  /** Returns undefined if neither the cluster nor the settings have a `proxyPort`. Throws if a port cannot be used. */
   static async plan(
     { file }: LocalCluster,
     settings: SettingValues,
     options: LocalProxyOptions,
   ): Promise<LocalProxy | undefined> {
-    const { proxyPort } = settings;
-    if (proxyPort === undefined) return undefined;
+    const ports = [...new Set([settings.proxyPort, file.proxyPort])].filter((port) => port !== undefined);
+    if (ports.length === 0) return undefined;
     const { host } = file.nodes[0] as ClusterFileNode;
-    const where = `${socketText(host, proxyPort)} (--proxy-port)`;
-    const owner = file.nodes.find((node) => PORT_NAMES.some((which) => node[which] === proxyPort));
-    if (owner !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${where} is a port of ${owner.name}.`);
-    const cause = await tryListen(host, proxyPort);
-    if (cause?.code === "EADDRINUSE") throw new SherdError("SHERD_ADDRESS_IN_USE", `${where} is in use.`);
-    if (cause !== undefined)
-      throw new SherdError("SHERD_CONFIG_INVALID", `Cannot listen on ${where}: ${cause.message}.`, { cause });
-    return new LocalProxy(file.nodes, settings, options);
+    for (const port of ports) {
+      const where = `${socketText(host, port)} (${port === file.proxyPort ? "the proxy; --resp-port" : "--proxy-port"})`;
+      const owner = file.nodes.find((node) => PORT_NAMES.some((which) => node[which] === port));
+      if (owner !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${where} is a port of ${owner.name}.`);
+      const cause = await tryListen(host, port);
+      if (cause?.code === "EADDRINUSE") throw new SherdError("SHERD_ADDRESS_IN_USE", `${where} is in use.`);
+      if (cause !== undefined)
+        throw new SherdError("SHERD_CONFIG_INVALID", `Cannot listen on ${where}: ${cause.message}.`, { cause });
+    }
+    return new LocalProxy(file.nodes, ports, settings, options);
   }
 
-  private constructor(nodes: readonly ClusterFileNode[], settings: SettingValues, options: LocalProxyOptions) {
+  private constructor(
+    nodes: readonly ClusterFileNode[],
+    ports: readonly number[],
+    settings: SettingValues,
+    options: LocalProxyOptions,
+  ) {
     this.#nodes = nodes;
+    this.#ports = ports;
     this.#settings = settings;
     this.#options = options;
   }
 
-  /** Call it when the nodes are ready. Returns the proxy's address, or undefined if it has printed why it is not ready. */
+  /** Call it when the nodes have started. Returns the proxy's address, or undefined if it has printed why it is not ready. */
   async start(): Promise<{ readonly host: string; readonly port: number } | undefined> {
     const { host } = this.#nodes[0] as ClusterFileNode;
     // A free port is picked here, so that it stays the same when the proxy is restarted.
-    const [picked] = await withFreePorts([{ host, respPort: this.#settings.proxyPort ?? ANY_PORT }]);
-    const port = picked?.respPort as number;
+    const picked = await withFreePorts(this.#ports.map((respPort) => ({ host, respPort })));
     if (this.#isStopped) return undefined;
     const { sherd, print } = this.#options;
     const url = this.#nodes.map((node) => socketText(node.host, node.respPort)).join(",");
-    const flags = ["--url", url, "--listen", socketText(host, port), "--log-level", "warn", "--supervised"];
+    const listen = picked.flatMap(({ respPort }) => ["--listen", socketText(host, respPort)]);
+    // The nodes enforce a lower limit themselves, which CONFIG SET can raise.
+    const clientsMax = Math.min(this.#settings.maxclients ?? 0, RANGES.maxClients[1]);
+    const limits = clientsMax > PROXY_LIMITS.clientsMax ? ["--max-clients", `${clientsMax}`] : [];
+    const flags = ["--url", url, ...listen, ...limits, "--log-level", "warn", "--supervised"];
     const environment = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => !FOREIGN_VARIABLES.includes(name)),
     );
@@ -70,7 +84,7 @@ export class LocalProxy {
     this.#supervisor = supervisor;
     supervisor.start();
     await Promise.race([supervisor.startupComplete, supervisor.ended]);
-    return supervisor.readyNodes.length > 0 ? { host, port } : undefined;
+    return supervisor.readyNodes.length > 0 ? { host, port: picked[0]?.respPort as number } : undefined;
   }
 
   async stop(): Promise<void> {

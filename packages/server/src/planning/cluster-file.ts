@@ -61,7 +61,7 @@ export const ASSIGNED_SHARDS_MAX = 1_024;
 export interface ClusterFile {
   /** 40 lower-case hex digits, chosen at random when the file is created. */
   readonly cluster: string;
-  /** Chooses the settings of the first cluster map. It has no effect on a cluster that exists. */
+  /** Chooses the settings of the first cluster map. It is undefined for `cluster`, and has no effect on a cluster that exists. */
   readonly preset?: Preset | undefined;
   readonly shards: number;
   readonly replicas: number;
@@ -70,6 +70,8 @@ export interface ClusterFile {
   readonly assignment?: Assignment | undefined;
   /** True if the cluster is already bootstrapped. A node with an empty directory then waits to be admitted. */
   readonly begun?: true | undefined;
+  /** The cluster's RESP port, if `sherd start` runs its proxy there. The nodes ignore it. */
+  readonly proxyPort?: number | undefined;
 }
 
 /** A name that is safe as a directory name, such as the name of a node or cluster. */
@@ -111,7 +113,10 @@ type AddProblem = (path: (string | number)[], message: string) => void;
 export const clusterFileSchema: z.ZodType<ClusterFile> = z
   .strictObject({
     cluster: z.string().refine(isHexId, "40 lower-case hex digits"),
-    preset: z.enum(PRESETS).optional(),
+    preset: z
+      .enum([...PRESETS, "cluster"])
+      .transform((name) => (name === "cluster" ? undefined : name))
+      .optional(),
     shards: z.int().min(1).max(SLOT_COUNT),
     replicas: z.int().min(1).max(REPLICAS_PER_GROUP_MAX),
     nodes: z.array(nodeSchema).min(1).max(NODES_MAX),
@@ -119,6 +124,7 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
       .strictObject({ meta: groupSchema, shards: z.array(groupSchema).min(1).max(ASSIGNED_SHARDS_MAX) })
       .optional(),
     begun: z.literal(true).optional(),
+    proxyPort: port.optional(),
   })
   .superRefine((file, context) => {
     const addProblem: AddProblem = (path, message) => {
@@ -269,7 +275,8 @@ export function formatClusterFile(file: ClusterFile): string {
   const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
   const begun = file.begun === true ? '  "begun": true,\n' : "";
   const preset = file.preset === undefined ? "" : `  "preset": "${file.preset}",\n`;
-  return `{\n  "cluster": "${file.cluster}",\n${begun}${preset}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
+  const proxy = file.proxyPort === undefined ? "" : `  "proxyPort": ${file.proxyPort},\n`;
+  return `{\n  "cluster": "${file.cluster}",\n${begun}${preset}${proxy}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
 }
 
 function formatAssignment({ assignment }: ClusterFile): string {

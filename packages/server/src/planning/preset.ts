@@ -1,14 +1,26 @@
 import { PRESETS, type Preset, recommendShards } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, originalNodesOf } from "./cluster-file.ts";
 
+/** A preset chooses what the clients of a new cluster see. It never chooses how safe they are. */
+export const PRESET_NAMES = ["redis", "cluster"] as const;
+export type PresetName = (typeof PRESET_NAMES)[number];
+export const PRESET_DEFAULT: PresetName = "redis";
+
+/** The number of shards with the preset `cluster`. */
 export const SHARDS_DEFAULT = 5;
 
-export const PRESET_HELP =
-  "make a new cluster behave like one Redis: the recommended number of shards, respPortMode single, closeWhenCutOff, ordered pipelines and paged scans; explicit settings win";
-export const PRESET_RECOMMENDATION =
-  "For programs that were written for one Redis, create the cluster with `--preset redis`.";
+export const PRESET_HELP: string = `what the clients of a new cluster see: with redis, one server that keeps pipelines in order; with cluster, a Redis Cluster of ${SHARDS_DEFAULT} shards; explicit settings win`;
 export const PRESET_IGNORED =
-  "The preset has no effect, because the cluster was created without it. To change its settings, see docs/guide/install.md#the-preset";
+  "The preset has no effect, because the cluster was created with another one. To change its settings, see docs/guide/install.md#the-preset";
+
+/**
+ * Returns the field `preset` of a new cluster's file. The cluster's id covers that field, so a file without it must mean
+ * `cluster` for ever, whatever the default is.
+ */
+export const presetFieldOf = (name: PresetName = PRESET_DEFAULT): Preset | undefined =>
+  name === "cluster" ? undefined : name;
+
+export const presetNameOf = ({ preset }: Pick<ClusterFile, "preset">): PresetName => preset ?? "cluster";
 
 /** The number of shards of a new cluster for which none is given. The Helm chart has the same rule. */
 export const defaultShards = (preset: Preset | undefined, nodes: number, replicas: number): number =>

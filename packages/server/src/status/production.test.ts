@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import type { SetupStatus } from "../core/node/index.ts";
-import { type ClusterMap, PRESET_SETTINGS } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
 import { MISSING_KINDS, type MissingKind } from "./production.ts";
 import { type NodeReport, summarize } from "./status-summary.ts";
@@ -19,14 +18,13 @@ const COMPLETE: SetupStatus = {
 
 /** How a cluster of three nodes differs from one that lacks nothing. */
 interface Change {
-  readonly settings?: ClusterMap["settings"];
   readonly all?: Partial<SetupStatus>;
   readonly second?: Partial<SetupStatus>;
   readonly report?: Partial<NodeReport>;
 }
 
-function summaryOf({ settings, all, second, report }: Change, upgradedNodes = 3) {
-  const map = { ...bootstrapPlan(fileWith([1, 2, 3])), settings: { ...PRESET_SETTINGS.redis, ...settings } };
+function summaryOf({ all, second, report }: Change, upgradedNodes = 3) {
+  const map = bootstrapPlan(fileWith([1, 2, 3]));
   const replies = [...map.nodes.keys()].map((id, at) => {
     const setup = { ...COMPLETE, ...all, ...(at === 1 && second) };
     return [id, { ...statusOf(map, id), ...report, ...(at < upgradedNodes && { setup }) }] as const;
@@ -36,20 +34,6 @@ function summaryOf({ settings, all, second, report }: Change, upgradedNodes = 3)
 
 const NO_BACKUP = { backupAgeMs: undefined };
 const ITEMS: Record<MissingKind, { missing: [string, Change][]; present: [string, Change][] }> = {
-  preset: {
-    missing: [
-      ["`CONFIG SET ordered-pipelines yes`", { settings: { orderedPipelines: false } }],
-      ["`CONFIG SET paged-scans yes`", { settings: { orderedPipelines: "slot", pagedScans: false } }],
-      [
-        "`CONFIG SET resp-port-mode single close-when-cut-off yes`",
-        { settings: { respPortMode: "cluster", closeWhenCutOff: false }, second: { ownSettings: ["respPortMode"] } },
-      ],
-    ],
-    present: [
-      ["order by slot", { settings: { orderedPipelines: "slot" } }],
-      ["the nodes' own mode", { settings: { respPortMode: "cluster" }, all: { ownSettings: ["respPortMode"] } }],
-    ],
-  },
   password: {
     missing: [
       ["ACL SETUSER default >", { second: { withoutPassword: ["default"] } }],

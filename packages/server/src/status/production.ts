@@ -1,12 +1,7 @@
 /** Tells from the nodes' reports whether a cluster is open to other hosts, and what it lacks for production. */
 import type { NodeId } from "../core/base/index.ts";
 import type { NodeStatus, SetupStatus } from "../core/node/index.ts";
-import {
-  type ClusterMap,
-  clusterSettingsOf,
-  formatClusterSettings,
-  PRESET_SETTINGS,
-} from "../core/replication/cluster/index.ts";
+import type { ClusterMap } from "../core/replication/cluster/index.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -25,7 +20,7 @@ export interface SetupNote {
   readonly nodes?: readonly string[];
 }
 
-export const MISSING_KINDS = ["preset", "password", "backup", "begun", "certificate"] as const;
+export const MISSING_KINDS = ["password", "backup", "begun", "certificate"] as const;
 export type MissingKind = (typeof MISSING_KINDS)[number];
 
 export interface ProductionSummary {
@@ -39,14 +34,12 @@ type Report = Pick<NodeStatus, "setup" | "standby" | "restorableToMs">;
 type NodeSetup = SetupStatus & { readonly name: string; readonly host: string };
 
 interface Evidence {
-  readonly map: ClusterMap;
   readonly reports: readonly Report[];
   /** The nodes that report their setup. Those of older releases do not. */
   readonly nodes: readonly NodeSetup[];
 }
 
 const CHECKS: Readonly<Record<MissingKind, (evidence: Evidence) => SetupNote | undefined>> = {
-  preset: missingPreset,
   password: missingPassword,
   backup: missingBackup,
   begun: missingBegun,
@@ -58,7 +51,7 @@ export function summarizeProduction(map: ClusterMap, replies: ReadonlyMap<NodeId
     const setup = replies.get(id)?.setup;
     return setup === undefined ? [] : [{ ...setup, name, host }];
   });
-  const evidence = { map, nodes, reports: [...replies.values()] };
+  const evidence = { nodes, reports: [...replies.values()] };
   const kinds = nodes.some(({ isOnLoopback }) => isOnLoopback === false) ? MISSING_KINDS : [];
   return {
     openAccess: openAccessOf(nodes.filter(({ isOpen }) => isOpen)),
@@ -94,26 +87,6 @@ function missingPassword({ nodes }: Evidence): SetupNote | undefined {
   if (lacking.length === 0) return undefined;
   const { who, advice } = passwordRemedy(lacking);
   return { text: `A password for ${who}.`, advice, nodes: namesOf(lacking) };
-}
-
-/** A value that is neither the preset's nor the default was chosen deliberately, and so was a node's own setting. */
-function missingPreset({ map, nodes }: Evidence): SetupNote | undefined {
-  const [inForce, defaults] = [clusterSettingsOf(map), clusterSettingsOf({})];
-  const isOverridden = (field: string): boolean =>
-    nodes.every(({ ownSettings }) => ownSettings.some((own) => own === field));
-  const lacking = Object.entries(PRESET_SETTINGS.redis).filter(([name]) => {
-    const field = name as keyof typeof inForce;
-    return inForce[field] === defaults[field] && !isOverridden(field);
-  });
-  if (lacking.length === 0) return undefined;
-  const before = new Map(formatClusterSettings(inForce));
-  const changes = formatClusterSettings({ ...inForce, ...Object.fromEntries(lacking) }).filter(
-    ([name, value]) => before.get(name) !== value,
-  );
-  return {
-    text: "The preset.",
-    advice: `Read docs/guide/install.md#the-preset, then run \`CONFIG SET ${changes.flat().join(" ")}\`.`,
-  };
 }
 
 /** A standby needs no backup of its own, because it is loaded from that of its source. */

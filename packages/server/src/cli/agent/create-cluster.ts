@@ -10,6 +10,7 @@ import {
 } from "../../daemon/agent/index.ts";
 import { type ClusterFile, checkClusterFile, type PortName } from "../../planning/cluster-file.ts";
 import { type HostLayout, withAssignment } from "../../planning/host-layout.ts";
+import { presetNameOf } from "../../planning/preset.ts";
 import { checkHosts, checkLayout, checkSameZone, takenPorts } from "./host-checks.ts";
 import { describe, type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
@@ -148,6 +149,6 @@ function isSameShape(there: ClusterFile, desired: ClusterFile): boolean {
 
 function describeOther({ location, file }: HostedCluster): string {
   if (file === undefined) return `nodes that were added to an existing cluster ${location}`;
-  const { preset, shards, replicas, nodes } = file;
-  return `a cluster ${location} that was created differently: ${shards} shards with ${replicas} replicas on ${nodes.map(({ host }) => host).join(", ")}, ${preset === undefined ? "without a preset" : `with the preset ${preset}`}`;
+  const { shards, replicas, nodes } = file;
+  return `a cluster ${location} that was created differently: ${shards} shards with ${replicas} replicas on ${nodes.map(({ host }) => host).join(", ")}, with the preset ${presetNameOf(file)}`;
 }

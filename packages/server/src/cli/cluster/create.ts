@@ -1,10 +1,10 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { REPLICAS_PER_GROUP_MAX } from "../../core/base/index.ts";
-import { type Preset } from "../../core/replication/cluster/index.ts";
 import { type AgentAddress, shardsStoppedBy } from "../../daemon/agent/index.ts";
 import { REPLICAS_DEFAULT } from "../../daemon/local-cluster.ts";
 import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../../planning/cluster-file.ts";
 import type { HostLayout } from "../../planning/host-layout.ts";
+import { type PresetName, presetFieldOf } from "../../planning/preset.ts";
 import { countOf, formatNumber, writeText } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
 import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
@@ -15,7 +15,6 @@ import { stoppable } from "../interrupt.ts";
 import {
   addLayoutOptions,
   initialShards,
-  noteRecommendations,
   presetOption,
   type ShardCount,
   shardsOption,
@@ -27,7 +26,7 @@ import { warnOfSeveralShards } from "../second-shard.ts";
 interface CreateOptions extends ReportOptions, TlsOptions, HostLayout, Partial<Record<PortName, number>> {
   readonly machines: readonly AgentAddress[];
   readonly storageLoc: string;
-  readonly preset?: Preset;
+  readonly preset: PresetName;
   readonly shards?: ShardCount;
   readonly replicas: number;
 }
@@ -76,7 +75,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
   const creation = await ClusterCreation.plan(request, {
     machines,
     location,
-    preset: options.preset,
+    preset: presetFieldOf(options.preset),
     shards,
     replicas,
     ports,
@@ -98,7 +97,6 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
     }
   });
   writeText(describeNodes(creation.file));
-  noteRecommendations(options.shards, creation.file, "run `sherd cluster reshard --shards recommended`");
   const hostsAtRisk = [...shardsStoppedBy(creation.file)].map(([host, shardsStopped]) => ({ host, shardsStopped }));
   return { ok: true, location, shards, replicas, nodes: creation.file.nodes, hostsAtRisk };
 }

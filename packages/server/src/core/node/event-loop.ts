@@ -28,6 +28,7 @@ import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
+import type { SafeSettings } from "./cluster-map/safe-settings.ts";
 import type { DataSize } from "./data-size/data-size.ts";
 import type { DiskMonitor } from "./disk-health/index.ts";
 import { type SkipDecider, type StoppedReplicas } from "./failed-commands/index.ts";
@@ -54,6 +55,7 @@ const RAFT_CALLS_PER_ITERATION_MAX = 64;
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
   readonly emptyShards: EmptyShardRemover;
+  readonly safeSettings: SafeSettings;
   readonly eviction: ClusterEviction;
   readonly comparison: ReplicaComparison;
   readonly pacer: CatchUpPacer;
@@ -265,6 +267,7 @@ export class EventLoop {
     mapChanges.tick();
     this.#deps.reconciler.tick();
     this.#deps.emptyShards.tick(nowMs);
+    this.#deps.safeSettings.tick();
     this.#deps.comparison.tick();
     this.#deps.dataSize.tick(nowMs);
     this.#deps.writeLimiter.tick(nowMs);

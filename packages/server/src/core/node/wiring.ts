@@ -44,6 +44,7 @@ import { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import { LocalMap } from "./cluster-map/local-map.ts";
 import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
+import { SafeSettings } from "./cluster-map/safe-settings.ts";
 import { ContainedExceptions } from "./contained-exceptions.ts";
 import { DataSize } from "./data-size/data-size.ts";
 import { DiskMonitor, type DiskReports } from "./disk-health/index.ts";
@@ -323,7 +324,8 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const reconciler = new ReplicaReconciler({ ...cluster, host });
   const coordinatorSetup = new CoordinatorSetup(cluster);
   const emptyShards = new EmptyShardRemover(cluster, options.emptyShardMs);
-  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler, coordinatorSetup, emptyShards });
+  const mapJobs = { coordinatorSetup, emptyShards, safeSettings: new SafeSettings(cluster) };
+  const loop = new EventLoop({ ...cluster, ...mapJobs, raftEvents, scheduler, host, reconciler });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, scheduler, loop, collector };

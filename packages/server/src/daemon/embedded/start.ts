@@ -11,6 +11,7 @@ import {
   type PortName,
   readClusterFile,
 } from "../../planning/cluster-file.ts";
+import { presetNameOf } from "../../planning/preset.ts";
 import { startThread } from "../../platform/thread.ts";
 import { joinThreadPool } from "../../platform/thread-pool.ts";
 import { usingDirectory } from "../data-directory.ts";
@@ -40,14 +41,14 @@ const FREE_PORTS_ATTEMPTS_MAX = 4;
  */
 export interface EmbeddedOptions extends Omit<SettingValues, "proxyPort"> {
   /**
-   * Starts a node for tests. It has the preset `redis`, listens on free loopback ports, never syncs, and removes its
+   * Starts a node for tests. It listens on free loopback ports, never syncs, and removes its
    * files when it stops. It cannot be combined with `data`, or with the settings for joining a cluster.
    */
   readonly temporary?: boolean;
   /** The number of shards of the single-node cluster that is created if `cluster` is not set. */
   readonly shards?: number;
-  /** Makes that cluster behave like one Redis. It has no effect on existing data. */
-  readonly preset?: "redis";
+  /** Whether clients see that cluster as one Redis, which is the default, or as a Redis Cluster. Existing data keeps its preset. */
+  readonly preset?: "redis" | "cluster";
   /**
    * Called if the node stops unexpectedly, because its disk failed, another node rejected it, or it hit a bug.
    * Acknowledged writes are on disk, and the next start recovers them. `ended` rejects too. Without this callback, that
@@ -130,8 +131,8 @@ async function startInCluster(
     throw new SherdError("SHERD_CONFIG_INVALID", "name is not set: it must name a node of the cluster file.");
   }
   const file = readClusterFile(path);
-  if (settings.preset !== undefined && settings.preset !== file.preset) {
-    const detail = `preset is set, but ${path} has none: remove the option, or create the file with \`sherd plan --preset ${settings.preset}\`.`;
+  if (settings.preset !== undefined && settings.preset !== presetNameOf(file)) {
+    const detail = `preset is ${settings.preset}, but ${path} has the preset ${presetNameOf(file)}: remove the option, or create the file with \`sherd plan --preset ${settings.preset}\`.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
   const inFile = nodeOfFile(file, name, path);

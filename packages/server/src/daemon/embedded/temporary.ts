@@ -8,7 +8,7 @@ import {
   PORT_NAMES,
   type PortName,
 } from "../../planning/cluster-file.ts";
-import { defaultShards } from "../../planning/preset.ts";
+import { defaultShards, presetFieldOf } from "../../planning/preset.ts";
 import { isLoopback } from "../exposure.ts";
 import { withFreePorts } from "../ports.ts";
 import type { SettingValues } from "../settings/index.ts";
@@ -27,7 +27,8 @@ export async function temporaryCluster(settings: SettingValues): Promise<Cluster
     const detail = `A temporary node runs alone, on a loopback address and in a directory of its own: remove ${refused.join(", ")}, or remove temporary.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
-  const { host = "127.0.0.1", preset = "redis", shards = defaultShards(preset, 1, 1) } = settings;
+  const preset = presetFieldOf(settings.preset);
+  const { host = "127.0.0.1", shards = defaultShards(preset, 1, 1) } = settings;
   if (!(await isLoopback(host))) {
     const detail = `The host of a temporary node must be a loopback address, such as 127.0.0.1 or ::1, not ${host}.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);

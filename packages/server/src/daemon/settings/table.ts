@@ -5,10 +5,10 @@ import {
   SEEDS_MAX,
   SLOT_COUNT,
 } from "../../core/base/index.ts";
-import { PRESETS, RESP_PORT_MODES } from "../../core/replication/cluster/index.ts";
+import { RESP_PORT_MODES } from "../../core/replication/cluster/index.ts";
 import { DEADLINE_MS_DEFAULT, INFLIGHT_DEFAULT } from "../../front/grpc/limits.ts";
 import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
-import { PRESET_HELP, SHARDS_DEFAULT } from "../../planning/preset.ts";
+import { PRESET_DEFAULT, PRESET_HELP, PRESET_NAMES } from "../../planning/preset.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT } from "../local-cluster.ts";
 import { flagOf, words } from "./names.ts";
 import { PARAMETERS, type Parameter } from "./parameters.ts";
@@ -208,7 +208,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     group: "Cluster",
     help: "while the node reaches no shard's leader, close the connections that need one, so that their clients reconnect to another node",
     commands: NODES_AND_SUPERVISORS,
-    defaultText: "the cluster's setting, which is false without a preset",
+    defaultText: "the cluster's setting, initially true",
   },
   data: {
     type: "path",
@@ -224,8 +224,8 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     group: "Cluster",
     help: PRESET_HELP,
     commands: ["start"],
-    choices: PRESETS,
-    defaultText: "none",
+    choices: PRESET_NAMES,
+    defaultText: PRESET_DEFAULT,
   },
   // These three have no `default`, because a restart keeps the values of the first start.
   nodes: {
@@ -244,7 +244,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["start"],
     min: 1,
     max: SLOT_COUNT,
-    startDefaultText: `the previous value, initially ${SHARDS_DEFAULT} or that of the preset`,
+    startDefaultText: "the previous value, initially that of the preset",
   },
   replicas: {
     type: "integer",
@@ -272,10 +272,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["node"],
     defaultText: "the same as host",
   },
-  respPort: port(
-    "port for plain (non-cluster) Redis clients, whose commands are forwarded to the right node",
-    DEFAULT_PORTS.respPort,
-  ),
+  respPort: {
+    ...port(
+      "port for plain (non-cluster) Redis clients, whose commands are forwarded to the right node",
+      DEFAULT_PORTS.respPort,
+    ),
+    startHelp:
+      "port for plain (non-cluster) Redis clients; the proxy gets it and the nodes the following ones, unless the cluster was created with --proxy-port or the preset cluster; 0 picks free ports",
+  },
   clusterPort: port("port for Redis Cluster clients, which are redirected with MOVED", DEFAULT_PORTS.clusterPort),
   grpcPort: port("gRPC port", DEFAULT_PORTS.grpcPort),
   peerPort: port("port for traffic between nodes", DEFAULT_PORTS.peerPort),
@@ -283,11 +287,11 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   proxyPort: {
     type: "port",
     group: "Addresses",
-    help: "also run a proxy on this port, which hides the failure of a node from any Redis client; 0 picks a free port",
+    help: "port of the proxy, which hides the failure of a node from any Redis client; the nodes of a new cluster then begin at the RESP port; 0 picks a free port",
     commands: ["start"],
     min: 0,
     max: 65_535,
-    defaultText: "no proxy",
+    defaultText: "the RESP port, if the cluster was created as one server and without this setting",
   },
   seeds: {
     type: "sockets",
@@ -303,7 +307,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     help: "what the RESP port looks like to clients; single acts as one Redis server, whereas standalone changes only what INFO, HELLO and CONFIG GET report",
     commands: NODES_AND_SUPERVISORS,
     choices: RESP_PORT_MODES,
-    defaultText: "the cluster's setting, which is cluster without a preset",
+    defaultText: "the cluster's setting, initially that of the preset",
   },
   reportedRole: {
     type: "choice",

@@ -27,7 +27,7 @@ export interface SettingValues extends ParameterValues {
   readonly stopWaitSeconds?: number;
   readonly closeWhenCutOff?: boolean;
   readonly data?: string;
-  readonly preset?: "redis";
+  readonly preset?: "redis" | "cluster";
   readonly nodes?: number;
   readonly shards?: number;
   readonly replicas?: number;

@@ -1,10 +1,11 @@
-import { firstLevelOf, type GroupId, META_GROUP, rulesAt } from "../../base/index.ts";
+import { firstLevelOf, type GroupId, type Level, META_GROUP, rulesAt } from "../../base/index.ts";
 import {
   type ClusterMap,
   type CurrentMap,
   coordinatorOf,
   NEW_CLUSTER_SETTINGS,
   placeCoordinator,
+  unsetSafeSettings,
 } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
@@ -40,7 +41,8 @@ export class CoordinatorSetup {
     this.#reportLevels();
     const meta = this.#deps.replicas.get(META_GROUP);
     if (this.#proposing || meta?.leads !== true || !rulesAt(meta.stateMachine.level).hasCoordinator) return;
-    if (meta.requests.canSubmit && this.#deps.upgrade.mayAddCoordinator(meta.stateMachine.level)) this.#propose(map);
+    if (meta.requests.canSubmit && this.#deps.upgrade.mayAddCoordinator(meta.stateMachine.level))
+      this.#propose(map, meta.stateMachine.level);
   }
 
   /** Tells the meta group's leader of a raised level now, instead of with the next periodic hints. */
@@ -52,14 +54,18 @@ export class CoordinatorSetup {
     this.#ledCount = led;
   }
 
-  #propose(map: ClusterMap): void {
+  #propose(map: ClusterMap, level: Level): void {
     const { hints, upgrade, mapChanges } = this.#deps;
     const nodes = placeCoordinator(map, (node) => hints.isUp(node));
     if (nodes === undefined) return;
     // In a new cluster, all data directories were created at level 3 or later. That is also true of an old cluster
     // whose nodes have all been replaced, but its membership has changed.
     const isNewCluster = map.membership === undefined && upgrade.areAllCreatedAt(firstLevelOf("hasNewClusterSettings"));
-    const settings = isNewCluster ? NEW_CLUSTER_SETTINGS : {};
+    // A new cluster is ready with this edit, and must not serve before it has the safe settings.
+    const settings = {
+      ...(isNewCluster && NEW_CLUSTER_SETTINGS),
+      ...(rulesAt(level).hasSafeSettings && unsetSafeSettings(map)),
+    };
     this.#proposing = true;
     // If the edit fails, the map still has no coordinator, and the next check proposes it again.
     mapChanges.proposeEdit({ expected: map.version, newShard: { nodes, isCoordinator: true }, settings }, () => {

@@ -24,6 +24,7 @@ import {
   planReshard,
   type ReshardOrder,
   type SlotMove,
+  unsetSafeSettings,
 } from "../../replication/cluster/index.ts";
 
 /** The maximum number of changes that can be pending on one node. */
@@ -136,7 +137,9 @@ export class OperatorChanges {
     const plan: Plan = (map) => {
       const current = clusterSettingsOf(map);
       const fields = Object.keys(settings) as (keyof ClusterSettings)[];
-      if (fields.every((field) => settings[field] === current[field])) return OK;
+      // An operator's choice is stored even if it is the present value, or the upgrade would replace it.
+      const unset = coordinatorOf(map) === undefined ? {} : unsetSafeSettings(map);
+      if (fields.every((field) => settings[field] === current[field] && !(field in unset))) return OK;
       if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
       return (on) => this.#metaGroup.proposeEdit({ expected: map.version, settings }, on);
     };

@@ -9,7 +9,7 @@ export interface SetupStatus {
   readonly isOnLoopback?: boolean | undefined;
   /** The kinds of users that can run commands without a password. */
   readonly withoutPassword: readonly ("default" | "other")[];
-  /** The settings of the cluster that this node overrides. */
+  /** The settings of the cluster that this node overrides. Nodes of 0.10.0 need this field to summarize the reports. */
   readonly ownSettings: readonly ("respPortMode" | "closeWhenCutOff")[];
   /** Whether the cluster file prevents a second bootstrap. Undefined unless the node has a file that an operator keeps. */
   readonly clusterFile?: "begun" | "not-begun" | "unreadable" | undefined;

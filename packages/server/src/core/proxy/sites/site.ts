@@ -191,7 +191,7 @@ export class Site implements ChoiceOwner, PeerOwner {
     }
     if (view?.isSingleMaster === false && view.isMapCurrent) {
       const message =
-        "the node does not present itself as a single master, so some clients will refuse it or bypass the proxy; use the preset redis, or respPortMode: single with the default reportedRole";
+        "the node does not present itself as a single master, so some clients will refuse it or bypass the proxy; run `CONFIG SET resp-port-mode single`, and leave respPortMode and reportedRole unset on the nodes";
       this.#log.log(this.#env.monotonicMs(), "warn", "mode", message, fields);
     }
     if (view !== undefined) this.#learnLeaders(view);

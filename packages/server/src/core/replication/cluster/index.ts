@@ -124,7 +124,9 @@ export {
   pipelineOrderOf,
   RESP_PORT_MODES,
   type RespPortMode,
+  SAFE_SETTINGS,
   storableSettings,
+  unsetSafeSettings,
 } from "./settings.ts";
 export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecommendation } from "./shard-count.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";

@@ -214,6 +214,20 @@ export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = {
   leadersFollowTraffic: true,
 };
 
+/** The settings that every cluster has, whatever its preset and its age, unless an operator has chosen other values. */
+export const SAFE_SETTINGS: Partial<ClusterSettings> = {
+  atomicMultiKeyCommands: true,
+  closeWhenCutOff: true,
+  pagedScans: true,
+};
+
+/** Returns those of SAFE_SETTINGS for which the map has no value. */
+export const unsetSafeSettings = (map: {
+  readonly settings?: Partial<ClusterSettings> | undefined;
+}): Partial<ClusterSettings> =>
+  Object.fromEntries(Object.entries(SAFE_SETTINGS).filter(([field]) => map.settings?.[field as Field] === undefined));
+
+/** The presets that change settings. The preset `cluster` changes none. */
 export const PRESETS = ["redis"] as const;
 export type Preset = (typeof PRESETS)[number];
 
