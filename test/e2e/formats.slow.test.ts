@@ -86,23 +86,26 @@ test.each(ARCHIVED_LEVELS)(
   },
 );
 
-test("the indexes of 0.9.0 are loaded with their journals, before and after the upgrade is finished", async () => {
-  const directory = new OldDirectory("indexes-0.9.0");
-  const expectLoaded = async (): Promise<void> => {
-    const redis = await directory.start();
-    await expectAnswers(redis, directory.json("answers.json"));
-    // Each index has counted an invalid document that was repaired later. A rebuilt index would count none.
-    for (const index of ["hashes", "documents"]) {
-      const info = (await redis.call("FT.INFO", index)) as unknown[];
-      expect(Number(info[info.indexOf("hash_indexing_failures") + 1]), index).toBe(1);
-    }
-  };
-  expect(await directory.check()).toMatchObject({ code: 0 });
-  await expectLoaded();
-  await directory.finishUpgrade();
-  await directory.stop();
-  await expectLoaded();
-});
+test.each(["0.9.0", "0.10.0"])(
+  "the indexes of %s are loaded with their journals, also after the upgrade",
+  async (release) => {
+    const directory = new OldDirectory(`indexes-${release}`);
+    const expectLoaded = async (): Promise<void> => {
+      const redis = await directory.start();
+      await expectAnswers(redis, directory.json("answers.json"));
+      // Each index has counted an invalid document that was repaired later. A rebuilt index would count none.
+      for (const index of ["hashes", "documents"]) {
+        const info = (await redis.call("FT.INFO", index)) as unknown[];
+        expect(Number(info[info.indexOf("hash_indexing_failures") + 1]), index).toBe(1);
+      }
+    };
+    expect(await directory.check()).toMatchObject({ code: 0 });
+    await expectLoaded();
+    await directory.finishUpgrade();
+    await directory.stop();
+    await expectLoaded();
+  },
+);
 
 test.each(ARCHIVED_LEVELS)("an archive and a backup of level %i restore what that release has served", (level) =>
   expectRestores(level),

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
 import { SherdProcess, sherd } from "@sherd/testkit";
 import type { Redis } from "ioredis";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_NEWEST } from "../../packages/server/src/core/base/index.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { writeEveryType } from "../harness/every-type.ts";
@@ -17,7 +17,7 @@ const FAR_MS = Date.UTC(2200, 0);
 const DATABASES = [0, 1, 2, 5];
 const NUMBERS = Array.from({ length: 200 }, (_, at) => `${at}`);
 const LIBRARY = "#!lua name=frozen\nredis.register_function('answer', function() return 42 end)";
-/** They ask for no scores, which depend on how the documents are divided among shards. */
+/** They ask for no scores that depend on how the documents are divided among shards. */
 const SEARCHES: readonly Answer["command"][] = [
   ...["@t:{odd} @n:[5 +inf]", "@s:runs", '"running dogs"', "@g:[3 0 200 km]"].map((query): Answer["command"] => [
     "ft.search",
@@ -32,6 +32,7 @@ const SEARCHES: readonly Answer["command"][] = [
   ]),
   ["ft.search", "frozen", "*=>[KNN 3 @v $v]", "params", "2", "v", "AAAA", "sortby", "n", "nocontent", "dialect", "2"],
   ["ft.search", "live", "@t:{y}", "sortby", "n"],
+  ["ft.search", "scored", "word", "scorer", "docscore", "withscores", "nocontent"],
   ["ft._list"],
 ];
 
@@ -47,9 +48,7 @@ async function succeed(...args: readonly string[]): Promise<void> {
 async function fill(redis: Redis, database: number): Promise<void> {
   const connection = await RespConnection.open({ host: "127.0.0.1", port: redis.options.port as number });
   await connection.call(["SELECT", `${database}`]);
-  const now = vi.spyOn(Date, "now").mockReturnValueOnce(FAR_MS);
-  await writeEveryType(connection, 400);
-  now.mockRestore();
+  await writeEveryType(connection, 400, FAR_MS);
   connection.close();
   await send(
     redis,
@@ -93,6 +92,8 @@ async function changeIndexes(redis: Redis): Promise<void> {
     "ft.create documents on json prefix 2 {a}doc {b}doc schema $.n as n numeric",
     "ft.alter documents schema add $.t[*] as t tag",
     "ft.aliasadd live documents",
+    "ft.create scored prefix 1 scored: score_field rank schema s text",
+    "hset scored:1 s word rank 0.25",
     "ft.create dropped schema t tag",
     "ft.dropindex dropped",
     "hset indexed:6 t odd",
@@ -111,6 +112,19 @@ async function useFilters(redis: Redis): Promise<void> {
 async function storeScore(redis: Redis): Promise<void> {
   await redis.zadd("score", "1152921504606846976", "m");
   await redis.eval("redis.call('set', KEYS[1], redis.call('zscore', KEYS[1], 'm'))", 1, "score");
+}
+
+/** From level 9 on, a script gets a distinct time and a real count of subscribers, and infinity times 0 is no longer 0. */
+async function useLevel9(redis: Redis): Promise<void> {
+  const subscriber = redis.duplicate();
+  await subscriber.subscribe("counted");
+  const time = "for _, key in ipairs(KEYS) do redis.call('rpush', key, table.concat(redis.call('time'), ' ')) end";
+  await redis.eval(time, 1, "{a}times");
+  await redis.eval(time, 2, "{a}times", "{b}times");
+  await redis.eval("redis.call('set', KEYS[1], redis.call('publish', 'counted', 'm'))", 1, "{a}count");
+  expect(await redis.get("{a}count")).toBe("1");
+  subscriber.disconnect();
+  await send(redis, "zadd {a}one 5 m", "zadd {a}two inf m 1 n", "zinterstore {a}both 2 {a}one {a}two weights 1 0");
 }
 
 /** A lifted fence leaves a row in each shard. */
@@ -234,6 +248,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   await send(redis, `set staged ${"x".repeat(9_000_000)}`, "copy hash:large {a}hash", "rename {a}hash {b}hash");
   await useFilters(redis);
   await storeScore(redis);
+  await useLevel9(redis);
   save("answers.json", await answersOf(redis));
   await succeed("backup", join(directory, "backups"), ...resp);
   await archivedTime(node);
@@ -244,6 +259,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   await send(redis, "select 0", "hset indexed:8 t odd", "del indexed:9");
   await useFilters(redis);
   await storeScore(redis);
+  await useLevel9(redis);
   save("last.json", await answersOf(redis));
   await kill(node);
   const names = ["data", "continuous", "backups", "earlier.json", "answers.json", "last.json"];

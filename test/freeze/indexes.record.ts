@@ -31,7 +31,7 @@ const send = (redis: Redis, line: string): Promise<unknown> => redis.call(...(li
 async function write(redis: Redis, at: number, changes: object = {}): Promise<void> {
   const fields = { t: at % 2 === 0 ? "even" : "odd", n: at, s: at % 3 === 0 ? "running dogs" : "dogs run", ...changes };
   const v = [at / 10, 1];
-  await redis.hset(`hash:${at}`, { ...fields, v: Buffer.from(Float32Array.from(v).buffer) });
+  await redis.hset(`hash:${at}`, { ...fields, rank: (at % 8) / 8, v: Buffer.from(Float32Array.from(v).buffer) });
   await redis.call("json.set", `json:${at}`, "$", JSON.stringify({ ...fields, v }));
 }
 
@@ -40,6 +40,7 @@ async function answersOf(redis: Redis): Promise<Answer[]> {
   const commands = INDEXES.flatMap((index) =>
     QUERIES.map((query): Answer["command"] => ["ft.search", index, query, ...options]),
   );
+  commands.push(["ft.search", "hashes", "@n:[0 9]", ..."scorer docscore withscores nocontent sortby n".split(" ")]);
   return Promise.all(commands.map(async (command) => ({ database: 0, command, reply: await redis.call(...command) })));
 }
 
@@ -47,7 +48,10 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   const directory = newDirectory();
   const { launcher, redis, httpPort } = await startSingleNode(join(directory, "data"), "--nodes", "1", "--shards", "1");
   await send(redis, "acl setuser reader on >secret ~* +@read");
-  await send(redis, `ft.create hashes prefix 1 hash: schema t tag n numeric sortable s text v ${VECTOR}`);
+  await send(
+    redis,
+    `ft.create hashes prefix 1 hash: score_field rank schema t tag n numeric sortable s text v ${VECTOR}`,
+  );
   await send(
     redis,
     `ft.create documents on json prefix 1 json: schema $.t as t tag $.n as n numeric $.s as s text $.v as v ${VECTOR}`,

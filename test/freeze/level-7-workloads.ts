@@ -40,7 +40,7 @@ export function pagedScans(recorder: Recorder): void {
 
 /** Scripts that publish, alone and in a transaction. A session stores their replies, and repeats them. */
 export function publishingScripts(recorder: Recorder): void {
-  const script = ["eval", "redis.call('publish', 'c', 'm') return redis.call('spublish', 'c', ('x'):rep(5000))", "0"];
+  const script = ["eval", "redis.call('publish', 'c', 'm') redis.call('spublish', 'c', ('x'):rep(5000)) return 0", "0"];
   const session = Number(shown(recorder.operation(Opcode.sessionOpen, [])));
   for (const [at, job] of [script, { exec: [script, ["incr", "n"]] }].entries()) {
     const circumstances = { session: { session, sequence: at + 1, ackedBelow: 1 } };

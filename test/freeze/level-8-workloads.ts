@@ -27,6 +27,7 @@ export function indexDefinitions(recorder: Recorder): void {
   change(indexCatalog.dropAll, []);
   create("hashes prefix 1 h: schema t tag n numeric sortable s text weight 2 g geo");
   create("dropped schema t tag");
+  create("scored score_field rank schema s text");
   change(indexCatalog.alter, bytesOf("hashes 2 added tag *"));
   for (const alias of ["live", "old"]) change(indexCatalog.aliasAdd, bytesOf(`${alias} dropped *`));
   change(indexCatalog.aliasUpdate, bytesOf("live hashes *"));

@@ -18,6 +18,13 @@ import { chunkedJson, conflicts, scores } from "./level-5-workloads.ts";
 import { fences } from "./level-6-workloads.ts";
 import { loadedScripts, pagedScans, publishingScripts, wrappedCounters } from "./level-7-workloads.ts";
 import { bufferedPages, indexDefinitions, numberedMessages } from "./level-8-workloads.ts";
+import {
+  boundedCommands,
+  correctedResults,
+  countedSubscribers,
+  longStreamReads,
+  scriptTimes,
+} from "./level-9-workloads.ts";
 import { ceiling, functionsAndPayloads, jsonPaths, operations, scripts } from "./picked-workloads.ts";
 import { batches, randomCommands } from "./random-workloads.ts";
 import { Recorder } from "./recorder.ts";
@@ -84,6 +91,11 @@ test.skipIf(existsSync(FILE))(`records the opcodes, the rules and ${FILE}`, ({ t
     ...record("definitions of indexes", indexDefinitions, 2),
     ...record("numbered messages", numberedMessages, 2),
     ...record("scans of buffered pages", bufferedPages),
+    ...record("the time in scripts", scriptTimes, 2),
+    ...record("counts of subscribers", countedSubscribers, 2),
+    ...record("long reads of streams", longStreamReads),
+    ...record("corrected results", correctedResults),
+    ...record("logged reads and bounded commands", boundedCommands),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),
   ];
   const commands = allCommands.map(({ name }) => name).sort();

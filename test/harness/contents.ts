@@ -18,8 +18,12 @@ export const pairsOf = (flat: Plain | undefined): [string, Plain][] =>
   );
 
 /** Reads all keys of a small server with plain commands, so that tests do not depend on the code that copies them. */
-export async function contentsOf(port: number, databases: readonly number[] = [0]): Promise<Record<string, unknown>> {
-  const connection = await RespConnection.open({ host: "127.0.0.1", port, inflightMax: 1_000_000 });
+export async function contentsOf(
+  port: number,
+  databases: readonly number[] = [0],
+  host = "127.0.0.1",
+): Promise<Record<string, unknown>> {
+  const connection = await RespConnection.open({ host, port, inflightMax: 1_000_000 });
   const contents: Record<string, unknown> = {};
   try {
     for (const database of databases) {

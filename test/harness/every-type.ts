@@ -10,8 +10,8 @@ const many = (count: number, item: (at: number) => string[]): string[] =>
  * Writes every type in each of its stored forms: in the head row, in a tree of pages, with overflow pages, and with
  * unlinked pages. `size` is the number of elements in the large values.
  */
-export async function writeEveryType(node: RespConnection, size: number): Promise<void> {
-  const expiryMs = String(Date.now() + 86_400_000);
+export async function writeEveryType(node: RespConnection, size: number, nowMs = Date.now()): Promise<void> {
+  const expiryMs = String(nowMs + 86_400_000);
   const commands: (string | Uint8Array)[][] = [
     ["SET", "plain", "value", "PXAT", expiryMs],
     ["SET", Buffer.of(0, 255, 10), Buffer.of(255, 0)],
