@@ -353,6 +353,9 @@ const FIRST_LEVELS = {
   reportsCoordinatorLoad: 9,
   /** A write that may be long may join others at the coordinator, which returns it beyond the same limits. */
   boundsJoinedWrites: 9,
+  // Level 10: keyspace notifications
+  /** All replicas record keyspace events, nodes check that they get all, and a `prepare` can mark dropped ones. */
+  checksKeyEvents: 10,
   // Level 10: defaults
   /** The SAFE_SETTINGS that nobody has set are turned on, in a new cluster as in an upgraded one. */
   hasSafeSettings: 10,

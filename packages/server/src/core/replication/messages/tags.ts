@@ -42,4 +42,7 @@ export const MessageTag = {
   returnNotice: 88,
   writeLimit: 89,
   writeBudgets: 104,
+  shardEvents: 105,
+  resendEvents: 106,
+  readEvents: 107,
 } as const;
