@@ -3,7 +3,7 @@ import { errorFromReply, PartialFailure } from "./call-errors.ts";
 import type { ClientError } from "./errors.ts";
 import { OptionNames } from "./options.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
-import type { CallOptions, Requests } from "./requests.ts";
+import { CALL_OPTIONS, type CallOptions, type Requests } from "./requests.ts";
 
 /** An item of a Bloom filter. A string is encoded as UTF-8. */
 export type BloomItem = string | Uint8Array;
@@ -86,6 +86,7 @@ export class BloomFilters {
    * @throws `PartialFailure` if the filter becomes full. The error holds the results of the items that were added.
    */
   async addMany(key: Key, items: readonly BloomItem[], options?: CallOptions): Promise<boolean[]> {
+    CALL_OPTIONS.check(options);
     if (items.length === 0) return [];
     const args = ["BF.MADD", key, ...items];
     return this.#requests.run({ key, args, writes: true }, (reply) => resultsOf(reply, args.length - 2), options);
@@ -98,6 +99,7 @@ export class BloomFilters {
 
   /** Like `mayContain` for several items, in one command (BF.MEXISTS). */
   async mayContainMany(key: Key, items: readonly BloomItem[], options?: CallOptions): Promise<boolean[]> {
+    CALL_OPTIONS.check(options);
     if (items.length === 0) return [];
     const args = ["BF.MEXISTS", key, ...items];
     return this.#requests.run({ key, args, writes: false }, (reply) => resultsOf(reply, args.length - 2), options);

@@ -134,7 +134,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   getMany(keys: Iterable<Key>, options?: CallOptions): Promise<(V | null)[]> {
-    return this.#requests.runForEach([...keys], (key) => this.get(key, options));
+    return this.#requests.runForEach([...keys], (key) => this.get(key, options), options);
   }
 
   /**
@@ -147,7 +147,12 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async putMany(entries: Iterable<readonly [Key, V]>, options?: PutOptions): Promise<void> {
-    await this.#requests.runForEach([...entries], ([key, value]) => this.put(key, value, options));
+    await this.#requests.runForEach(
+      [...entries],
+      ([key, value]) => this.put(key, value, options),
+      options,
+      PUT_OPTIONS,
+    );
   }
 
   /**
@@ -161,7 +166,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async deleteMany(keys: Iterable<Key>, options?: CallOptions): Promise<number> {
-    const deleted = await this.#requests.runForEach([...keys], (key) => this.delete(key, options));
+    const deleted = await this.#requests.runForEach([...keys], (key) => this.delete(key, options), options);
     return deleted.filter(Boolean).length;
   }
 
@@ -293,7 +298,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   scan(options?: ScanOptions): Scan {
-    SCAN_OPTIONS.check(options, this.#requests.strict);
+    SCAN_OPTIONS.check(options);
     return new Scan(this.#requests, options ?? {});
   }
 
@@ -307,7 +312,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async getStale(key: Key, options?: StaleOptions): Promise<StaleValue<V>> {
-    STALE_OPTIONS.check(options, this.#requests.strict);
+    STALE_OPTIONS.check(options);
     const read = () => this.#shared.stale.get(bytesOf(key), options ?? {});
     const { value, ...rest } = await this.#requests.router.runMultiStep(read);
     return { value: value === null ? null : this.#codec.decode(value), ...rest };
@@ -358,7 +363,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async subscribe(channels: string | readonly string[], options?: SubscribeOptions): Promise<Subscription<V>> {
-    SUBSCRIBE_OPTIONS.check(options, this.#requests.strict);
+    SUBSCRIBE_OPTIONS.check(options);
     return Subscription.open(this.#requests.router, [channels].flat(), this.#codec, options ?? {});
   }
 
@@ -428,7 +433,7 @@ export class Client<V = string> implements AsyncDisposable {
     names: OptionNames<CallOptions>,
   ): Promise<T> {
     return this.#requests.router.runMultiStep(() => {
-      names.check(options, this.#requests.strict);
+      names.check(options);
       return runTransaction(this.#requests, this.#codec, body, options);
     });
   }

@@ -82,7 +82,7 @@ export class CommandTable {
     options: CommandOptions | undefined,
     names: OptionNames<CallOptions> = COMMAND_OPTIONS,
   ): Promise<RespValue> {
-    names.check(options, this.#requests.strict);
+    names.check(options);
     const args = commandArgs(given, this.#requests.strict);
     const name = textOf(args[0]).toUpperCase();
     const alternative = CONNECTION_STATE_COMMANDS.get(name);

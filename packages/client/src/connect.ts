@@ -31,7 +31,7 @@ export interface ClientOptions<V = string> {
   readonly timeoutMs?: number;
   /** Callbacks for tracing and metrics. */
   readonly hooks?: Hooks;
-  /** If true, an unknown option of `connect` or of a call is a `TypeError`, and so is a plain array as an argument of `command`. */
+  /** If true, a plain array as an argument of `command` is a `TypeError`. Otherwise it is taken for bytes. */
   readonly strict?: boolean | undefined;
 }
 
@@ -82,7 +82,7 @@ export function connect(url: string | URL): Promise<Client>;
  *
  * @example
  * ```ts
- * const client = await connect("sherds://app@db1,db2", { password, tls: { ca }, strict: true });
+ * const client = await connect("sherds://app@db1,db2", { password, tls: { ca } });
  * ```
  */
 export function connect<V = string>(url: string | URL, options: ClientOptions<V> | undefined): Promise<Client<V>>;
@@ -102,10 +102,9 @@ export async function connect<V>(where: string | URL | ConnectOptions<V>, more?:
   const isUrl = typeof where === "string" || where instanceof URL;
   // JavaScript lets a caller pass two objects. Ignoring the second could drop `tls`.
   const options = isUrl ? withUrl(String(where), more) : more === undefined ? where : { ...where, ...more };
-  const strict = options.strict === true;
-  if (!isUrl) CONNECT_OPTIONS.check(where, strict);
-  CLIENT_OPTIONS.check(more, strict);
-  HOOKS.check(options.hooks, strict);
+  if (!isUrl) CONNECT_OPTIONS.check(where);
+  CLIENT_OPTIONS.check(more);
+  HOOKS.check(options.hooks);
   const seeds = seedsOf(options.addresses);
   const timeoutMs = options.timeoutMs ?? CALL_TIMEOUT_MS;
   const router = new Router(seeds, {
@@ -124,7 +123,7 @@ export async function connect<V>(where: string | URL | ConnectOptions<V>, more?:
     router.destroy();
     throw error;
   }
-  const requests = new Requests(router, timeoutMs, options.hooks ?? {}, strict);
+  const requests = new Requests(router, timeoutMs, options.hooks ?? {}, options.strict === true);
   const shared = { requests, commands: new CommandTable(requests), stale: new StaleReads(requests) };
   return new Client(shared, options.codec ?? (textCodec as Codec<unknown> as Codec<V>));
 }

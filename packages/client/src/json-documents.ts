@@ -78,7 +78,7 @@ export class JsonDocuments {
    * @throws `PartialFailure` if any read fails. The error holds the other results.
    */
   getMany<T = JsonValue>(keys: Iterable<Key>, options?: CallOptions): Promise<(T | null)[]> {
-    return this.#requests.runForEach([...keys], (key) => this.get<T>(key, options));
+    return this.#requests.runForEach([...keys], (key) => this.get<T>(key, options), options);
   }
 
   /** Returns the values that a path matches, or null if the key does not exist (JSON.GET). */

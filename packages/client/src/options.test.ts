@@ -1,5 +1,5 @@
-import { expect, onTestFinished, test, vi } from "vitest";
-import { type Client, type ClientOptions, connect, Denied, jsonCodec } from "./index.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { type Client, connect, Denied, jsonCodec } from "./index.ts";
 import { OptionNames } from "./options.ts";
 import { OK } from "./testing/fake-server.ts";
 import { FakeStore } from "./testing/fake-store.ts";
@@ -12,38 +12,28 @@ async function startStore(): Promise<FakeStore> {
   return store;
 }
 
-async function start(options?: ClientOptions): Promise<[Client, FakeStore]> {
+async function start(): Promise<[Client, FakeStore]> {
   const store = await startStore();
-  const client = await connect(`sherd://${store.addresses[0]}`, options);
+  const client = await connect(`sherd://${store.addresses[0]}`);
   onTestFinished(() => client.destroy());
   return [client, store];
 }
 
-function recordWarnings(): string[] {
-  const warnings: string[] = [];
-  const spy = vi.spyOn(process, "emitWarning").mockImplementation((message) => void warnings.push(String(message)));
-  onTestFinished(() => spy.mockRestore());
-  return warnings;
-}
-
-test("an unknown option warns once and names the right one, and the call still runs", async () => {
-  const warnings = recordWarnings();
+test.each([
+  [{ ttl: 60 }, 'has no option "ttl". Did you mean "ttlMs"?'],
+  [{ singal: undefined }, 'has no option "singal". Did you mean "signal"?'],
+  [{ tmeoutMs: 1 }, 'has no option "tmeoutMs". Did you mean "timeoutMs"?'],
+  [{ color: 1 }, 'has no option "color".'],
+  [60, "must be an object, but a number was given."],
+])("the options %o are refused with the nearest known name", async (options, problem) => {
   const [client, store] = await start();
-  for (const value of ["a", "b"]) await client.put("k", value, { ttl: 60 } as never);
-  await client.put("k", "c", 60 as never);
-  await client.put("k", "d", null as never);
-  expect(store.values.get("k")).toBe("d");
-  expect(warnings).toEqual([
-    'PutOptions has no option "ttl". Did you mean "ttlMs"? The options are ttlMs, timeoutMs, signal.',
-    "PutOptions must be an object, but a number was given. The options are ttlMs, timeoutMs, signal.",
-  ]);
+  const message = `PutOptions ${problem} The options are ttlMs, timeoutMs, signal.`;
+  await expect(client.put("k", "v", options as never)).rejects.toMatchObject({ name: "TypeError", code, message });
+  expect(store.commands).toEqual([]);
+  await client.put("k", "v", null as never);
 });
 
-test("the number of warnings is limited, and the compiler checks the names", () => {
-  const warnings = recordWarnings();
-  const names = new OptionNames<{ a?: 1 }>("Options", { a: true });
-  for (let at = 0; at < 100; at += 1) names.check({ [`name${at}`]: 1 }, false);
-  expect(warnings).toHaveLength(32);
+test("the compiler checks the names", () => {
   // @ts-expect-error A name is missing.
   void new OptionNames<{ a?: 1; b?: 1 }>("Options", { a: true });
   // @ts-expect-error A name is not in the type.
@@ -90,15 +80,18 @@ const CALLS: { client: Calls<Client>; json: Calls<Client["json"]>; bloom: Calls<
   },
 };
 
-test("with strict, every method refuses an unknown option before it sends anything, and accepts its own", async () => {
-  const [client, store] = await start({ strict: true });
+test("every method refuses an unknown option before it sends anything, and accepts its own", async () => {
+  const [client, store] = await start();
   const targets = { client, json: client.json, bloom: client.bloom };
-  const runAll = async (extra: object): Promise<Map<string, unknown>> => {
+  const runAll = async (extra: object, change = (arg: unknown) => arg): Promise<Map<string, unknown>> => {
     const codes = new Map<string, unknown>();
     for (const [group, target] of Object.entries(targets)) {
       for (const [name, args] of Object.entries(CALLS[group as keyof typeof CALLS])) {
         const run = async () =>
-          Reflect.get(target, name).call(target, ...args.slice(0, -1), { ...(args.at(-1) as object), ...extra });
+          Reflect.get(target, name).call(target, ...args.slice(0, -1).map(change), {
+            ...(args.at(-1) as object),
+            ...extra,
+          });
         codes.set(
           `${group}.${name}`,
           await run().then(
@@ -111,6 +104,8 @@ test("with strict, every method refuses an unknown option before it sends anythi
     return codes;
   };
   expect([...(await runAll({ bogus: 1 }))].filter(([, found]) => found !== code)).toEqual([]);
+  const withoutItems = await runAll({ bogus: 1 }, (arg) => (Array.isArray(arg) ? [] : arg));
+  expect([...withoutItems].filter(([, found]) => found !== code)).toEqual([]);
   const buffered = client.transaction((transaction) => transaction.put("k", "v", { ex: 5 } as never));
   await expect(buffered).rejects.toThrow('Did you mean "ttlMs"?');
   await expect(client.as(jsonCodec()).get("k", { ttlMs: 5 } as never)).rejects.toThrow(TypeError);
@@ -122,9 +117,9 @@ test("with strict, every method refuses an unknown option before it sends anythi
 test("connect checks its own options before it connects", async () => {
   const store = await startStore();
   const { addresses } = store;
-  await expect(connect({ addresses, db: 1, strict: true } as never)).rejects.toThrow('Did you mean "database"?');
-  await expect(connect(`sherd://${addresses[0]}`, { ssl: {}, strict: true } as never)).rejects.toThrow('"tls"?');
-  await expect(connect({ addresses, hooks: { oncall() {} }, strict: true } as never)).rejects.toThrow('"onCall"?');
+  await expect(connect({ addresses, db: 1 } as never)).rejects.toThrow('Did you mean "database"?');
+  await expect(connect(`sherd://${addresses[0]}`, { ssl: {} } as never)).rejects.toThrow('"tls"?');
+  await expect(connect({ addresses, hooks: { oncall() {} } } as never)).rejects.toThrow('"onCall"?');
   expect(store.nodes[0]?.accepted).toBe(0);
 });
 

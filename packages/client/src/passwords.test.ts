@@ -72,7 +72,7 @@ test.each<unknown>([
 });
 
 test("a second object of options is not ignored", async () => {
-  const twoObjects = connect({ addresses: ["db.invalid:7379"], pasword: "" } as never, { strict: true });
+  const twoObjects = connect({ addresses: ["db.invalid:7379"], pasword: "" } as never, { timeoutMs: 1 });
   await expect(twoObjects).rejects.toThrow(TypeError);
 });
 

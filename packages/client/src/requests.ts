@@ -37,7 +37,7 @@ const CONCURRENT_KEYS_MAX = 4_096;
 export class Requests {
   readonly router: Router;
   readonly timeoutMs: number;
-  /** Whether an unknown option is an error. */
+  /** Whether a plain array as an argument of a command is an error. */
   readonly strict: boolean;
   readonly transactionLock: TransactionLock = new TransactionLock();
   readonly #hooks: Hooks;
@@ -60,7 +60,7 @@ export class Requests {
     names: OptionNames<CallOptions> = CALL_OPTIONS,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (options !== undefined) names.check(options, this.strict);
+      if (options !== undefined) names.check(options);
       // A call is encoded only when it is sent, which is too late to reject it without disturbing other calls.
       checkArguments(request.args);
       if (request.transaction !== undefined) for (const args of request.transaction) checkArguments(args);
@@ -83,8 +83,17 @@ export class Requests {
     });
   }
 
-  /** Calls `call` for each item, with bounded concurrency. Rejects with `PartialFailure` if any call fails. */
-  async runForEach<I, T>(items: readonly I[], call: (item: I) => Promise<T>): Promise<T[]> {
+  /**
+   * Calls `call` for each item, with bounded concurrency. Rejects with `PartialFailure` if any call fails. The options
+   * are only checked, so that a mistake also shows without items.
+   */
+  async runForEach<I, T>(
+    items: readonly I[],
+    call: (item: I) => Promise<T>,
+    options: CallOptions | undefined,
+    names: OptionNames<CallOptions> = CALL_OPTIONS,
+  ): Promise<T[]> {
+    names.check(options);
     const results: T[] = new Array(items.length);
     const errors = new Map<number, ClientError>();
     const one = async (at: number): Promise<void> => {

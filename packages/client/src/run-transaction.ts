@@ -29,7 +29,7 @@ export async function runTransaction<V, T>(
   let unlock: (() => void) | undefined;
   try {
     for (let attempts = 1; ; attempts += 1) {
-      const transaction = new Transaction(requests.router, codec, requests.strict);
+      const transaction = new Transaction(requests.router, codec);
       const { result, status } = await attempt(requests, transaction, body, remaining);
       if (status === "done") return result as T;
       if (requests.router.closed) throw closedError();

@@ -28,7 +28,6 @@ const NOT_LEADER_ERRORS = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINAT
 export class Transaction<V> {
   readonly #router: Router;
   readonly #codec: Codec<V>;
-  readonly #strict: boolean;
   readonly #writes: Args[] = [];
   #key: Uint8Array | undefined;
   #slot = -1;
@@ -38,10 +37,9 @@ export class Transaction<V> {
   #interruption: string | undefined;
   #ended = false;
 
-  constructor(router: Router, codec: Codec<V>, strict: boolean) {
+  constructor(router: Router, codec: Codec<V>) {
     this.#router = router;
     this.#codec = codec;
-    this.#strict = strict;
   }
 
   /** Watches a key and returns its stored value, or null if the key does not exist. */
@@ -75,7 +73,7 @@ export class Transaction<V> {
 
   /** Buffers a SET, which replaces the key's value and TTL. */
   put(key: Key, value: V, ttl?: TtlOptions): void {
-    TTL_OPTIONS.check(ttl, this.#strict);
+    TTL_OPTIONS.check(ttl);
     this.#writes.push(["SET", this.#recordKey(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
   }
 
