@@ -112,8 +112,8 @@ test("a script's own TRYAGAIN reaches the client, and is not repeated", () => {
   const { client } = start();
   const script = "redis.call('incr', KEYS[1]) return redis.error_reply('TRYAGAIN later')";
   const readOnly = ["EVAL_RO", "return redis.error_reply('LOADING mine')", "0"];
-  expect(client.ask(["EVAL", script, "1", "n"])).toEqual(["-TRYAGAIN later"]);
-  expect(client.ask(readOnly, "GET n")).toEqual(["-LOADING mine", "1"]);
+  expect(client.ask(["EVAL", script, "1", "n"])).toEqual(["-ERR TRYAGAIN later"]);
+  expect(client.ask(readOnly, "GET n")).toEqual(["-ERR LOADING mine", "1"]);
 });
 
 test("scripts that exceed a limit only together all run", () => {

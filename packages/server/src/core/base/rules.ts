@@ -359,6 +359,12 @@ const FIRST_LEVELS = {
   // Level 10: defaults
   /** The SAFE_SETTINGS that nobody has set are turned on, in a new cluster as in an upgraded one. */
   hasSafeSettings: 10,
+  // Level 10: scripts
+  /** A script's own error gets `ERR` before every prefix that clients take for a refusal, such as TRYAGAIN or MOVED. */
+  masksScriptRefusals: 10,
+  // Level 10: the whole keyspace
+  /** Shards have views of their keys, with which KEYS and DBSIZE see one moment. */
+  hasKeyViews: 10,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

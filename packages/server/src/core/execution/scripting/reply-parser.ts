@@ -1,5 +1,5 @@
 import { assert, copyPart, latin1, REPLY_OBJECTS_MAX, smallBytes, utf8 } from "../../base/index.ts";
-import { err, NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
+import { NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
 
 /**
  * The maximum total size of the statuses, errors and verbatim strings in a script's reply. It decides whether a script
@@ -16,22 +16,6 @@ export function parseScriptReply(resp: Uint8Array): Reply {
   const reader = new ReplyReader(resp);
   return reader.next();
 }
-
-/** The error prefixes on which a forwarding node or `@sherd/client` retries a write, or reports an unknown outcome. */
-const RESERVED_PREFIXES: ReadonlySet<string> = new Set([
-  "SESSIONUNKNOWN",
-  "SESSIONGAP",
-  "SESSIONACKED",
-  "SESSIONFULL",
-  "INDETERMINATE",
-]);
-
-/**
- * Puts `ERR` before a script's own error if that has a reserved prefix. A forwarding node would otherwise conclude that
- * the script, and other clients' writes after it, have not run, and could apply them twice.
- */
-export const withoutReservedPrefix = (reply: Reply): Reply =>
-  reply.type === "error" && RESERVED_PREFIXES.has(reply.kind) ? err(`${reply.kind} ${reply.text}`.trimEnd()) : reply;
 
 /**
  * Whether `parseScriptReply` can parse the reply in bounded memory. Lua's heap can hold a reply with so many elements,

@@ -45,8 +45,9 @@ import {
   SPECULATIVE_ROWS_MAX,
 } from "./limits.ts";
 import type { LuaRuntimes } from "./lua-runtimes.ts";
+import { withoutReservedPrefix } from "./own-errors.ts";
 import { RedisCalls, type ScriptEffect, type ShardMessage } from "./redis-calls.ts";
-import { isParsable, parseScriptReply, REPLY_TEXT_BYTES_MAX, withoutReservedPrefix } from "./reply-parser.ts";
+import { isParsable, parseScriptReply, REPLY_TEXT_BYTES_MAX } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import { ScriptClock } from "./script-clock.ts";
 import type { ScriptSources } from "./texts.ts";
@@ -336,7 +337,7 @@ export class ShardScripts implements Scripts {
       overlay.commit();
       if (calls.hasReadTime && timeUs !== undefined) this.#timeUs = timeUs;
       for (const effect of calls.effects) this.#effects.push(effect);
-      return rulesAt(overlay.level).masksReservedScriptErrors ? withoutReservedPrefix(reply) : reply;
+      return withoutReservedPrefix(reply, rulesAt(overlay.level), call.writeError);
     } finally {
       calls.end();
     }

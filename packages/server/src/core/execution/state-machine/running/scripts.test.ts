@@ -284,6 +284,16 @@ test.each([...Object.values(SESSION_ERROR), INDETERMINATE.kind])(
   },
 );
 
+test.each(["TRYAGAIN", "CLUSTERDOWN", "LOADING", "MOVED", "ASK", "READONLY", "MASTERDOWN", "EXECABORT"])(
+  "from level 10 on, a script cannot return the error %s, on which clients run it again",
+  (kind) => {
+    for (const script of [`return {err = '${kind} mine'}`, `error({err = '${kind} mine'})`]) {
+      expect(new Replica(9).eval(script)).toMatchObject({ kind });
+      expect(shown(new Replica(10).eval(script))).toContain(`(error) ERR ${kind} mine`);
+    }
+  },
+);
+
 test("read-only scripts get different random numbers although nothing is written between them", () => {
   const { machine } = new Replica(3);
   const args = ["return math.random(1e9)", "0"].map(latin1Bytes);
