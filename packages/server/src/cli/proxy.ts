@@ -22,6 +22,7 @@ import { addTlsOptions, withVariables } from "./options/tls-options.ts";
 interface ProxyFlags extends Partial<ProxySettings> {
   readonly logFormat: LogFormat;
   readonly supervised?: boolean;
+  readonly sameCertificate?: boolean;
 }
 
 const LISTEN_DEFAULT = `${HOST_DEFAULT}:${RESP_PORT_DEFAULT}`;
@@ -57,6 +58,7 @@ const ownOptions = (): Option[] => [
   new Option("--log-level <word>", "minimum level of log messages").choices(LOG_LEVELS).default("info"),
   new Option("--log-format <word>", "format of the log on standard error").choices(["text", "json"]).default("text"),
   new Option("--supervised").hideHelp(),
+  new Option("--same-certificate").hideHelp(),
   limit(
     "--max-clients <number>",
     "maximum number of clients, each of which takes two open files",
@@ -104,7 +106,7 @@ export function register(program: Command): void {
   addTlsOptions(addCredentialOptions(command), undefined, { hasAliases: false }).action(run);
 }
 
-function run({ logFormat, supervised = false, ...flags }: ProxyFlags): Promise<void> {
+function run({ logFormat, supervised = false, sameCertificate, ...flags }: ProxyFlags): Promise<void> {
   const variables: Partial<Record<keyof ProxySettings, string>> = { url: URL_VARIABLE, ...PROXY_VARIABLES };
   const inVariables: Partial<Record<keyof ProxySettings, string | undefined>> = {
     url: variableText(URL_VARIABLE),
@@ -117,5 +119,5 @@ function run({ logFormat, supervised = false, ...flags }: ProxyFlags): Promise<v
   const settings = { ...inVariables, ...withVariables(flags) };
   const { user, password } = ACCESS_VARIABLES.cluster;
   const fallback = { user: process.env[user], password: process.env[password] };
-  return runProxy(settings, { label, fallback, listenDefault: LISTEN_DEFAULT, logFormat, supervised });
+  return runProxy(settings, { label, fallback, listenDefault: LISTEN_DEFAULT, logFormat, supervised, sameCertificate });
 }

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { defaultMemoryMib } from "../daemon/default-budget.ts";
@@ -20,6 +21,12 @@ interface Address {
   readonly host: string;
   readonly port: number;
 }
+
+/**
+ * The proxy starts with the first node that is ready, so that it reports no failures during an ordinary start. Without a
+ * quorum no node gets ready, and the tools that repair the cluster need the RESP port too.
+ */
+const PROXY_DELAY_MS_MAX = 10_000;
 
 export function register(program: Command): void {
   const command = program
@@ -107,10 +114,18 @@ async function supervise(
     },
   );
   launcher.start();
-  void launcher.startupComplete.then(async () => {
-    const proxyAddress = launcher.readyNodes.length > 0 ? await proxy?.start() : undefined;
+  const finishStart = async (): Promise<void> => {
+    const patience = sleep(PROXY_DELAY_MS_MAX, undefined, { ref: false });
+    await Promise.race([launcher.serves, launcher.startupComplete, patience]);
+    if (launcher.hasEnded) return;
+    const proxyAddress = await proxy?.start();
+    if (isStopRequested) return;
+    // Nodes without their proxy would leave the applications' port closed.
+    if (proxy !== undefined && proxyAddress === undefined) return await launcher.stop();
+    await launcher.startupComplete;
     if (!isStopRequested) printBanner(proxyAddress);
-  });
+  };
+  void finishStart();
   await launcher.ended;
   await proxy?.stop();
   print(isStopRequested ? "Stopped." : "No node is running any more.");

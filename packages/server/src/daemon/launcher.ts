@@ -42,6 +42,11 @@ export class Supervisor {
   #watch: NodeJS.Timeout | undefined;
   #resolveStartupComplete: () => void = () => {};
   #resolveEnded: () => void = () => {};
+  #resolveServes: () => void = () => {};
+  /** Resolves when a node is ready for the first time. */
+  readonly serves: Promise<void> = new Promise((resolve) => {
+    this.#resolveServes = resolve;
+  });
   /** Resolves when every node is ready, has refused to start, or is waiting for an operator. */
   readonly startupComplete: Promise<void> = new Promise((resolve) => {
     this.#resolveStartupComplete = resolve;
@@ -70,6 +75,13 @@ export class Supervisor {
     return this.#nodes.filter((node) => node.supervision.state === "serving").map((node) => node.name);
   }
 
+  /** No node is running, and none will be restarted. */
+  get hasEnded(): boolean {
+    return this.#nodes.every(
+      (node) => !node.running && (node.supervision.state === "refused" || node.supervision.state === "stopped"),
+    );
+  }
+
   /** Stops all nodes gracefully, and kills those that exceed `STOP_MS_MAX`. Resolves when all processes have exited. */
   async stop(): Promise<void> {
     for (const node of this.#nodes) node.stop();
@@ -96,10 +108,8 @@ export class Supervisor {
   #changed(): void {
     const states = this.#nodes.map((node) => node.supervision.state);
     if (!states.includes("starting") && !states.includes("stopped")) this.#resolveStartupComplete();
-    const over = this.#nodes.every(
-      (node) => !node.running && (node.supervision.state === "refused" || node.supervision.state === "stopped"),
-    );
-    if (!over) return;
+    if (states.includes("serving")) this.#resolveServes();
+    if (!this.hasEnded) return;
     clearInterval(this.#watch);
     this.#resolveEnded();
   }

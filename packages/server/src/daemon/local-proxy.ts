@@ -63,7 +63,7 @@ export class LocalProxy {
     this.#options = options;
   }
 
-  /** Call it when the nodes have started. Returns the proxy's address, or undefined if it has printed why it is not ready. */
+  /** Resolves with the proxy's address when it serves, or with undefined if it has been stopped or has refused to start. */
   async start(): Promise<{ readonly host: string; readonly port: number } | undefined> {
     const { host } = this.#nodes[0] as ClusterFileNode;
     // A free port is picked here, so that it stays the same when the proxy is restarted.
@@ -83,7 +83,7 @@ export class LocalProxy {
     const supervisor = new Supervisor([{ name: "proxy", command }], { environment, print });
     this.#supervisor = supervisor;
     supervisor.start();
-    await Promise.race([supervisor.startupComplete, supervisor.ended]);
+    await Promise.race([supervisor.serves, supervisor.ended]);
     return supervisor.readyNodes.length > 0 ? { host, port: picked[0]?.respPort as number } : undefined;
   }
 
@@ -103,8 +103,8 @@ function protectionFlags(settings: SettingValues): string[] {
   const tls = tlsSettings(settings).clients;
   if (tls === undefined) return flags;
   const { cert, key, ca } = tls.files;
-  flags.push("--tls", "--tls-cert", cert, "--tls-key", key, "--tls-client-auth", tls.clientAuth);
-  if (ca !== undefined) flags.push("--tls-ca", ca, "--ca", ca);
+  flags.push("--tls", "--same-certificate", "--tls-cert", cert, "--tls-key", key, "--tls-client-auth", tls.clientAuth);
+  if (ca !== undefined) flags.push("--tls-ca", ca);
   if (tls.clientAuth === "require") flags.push("--cert", cert, "--key", key);
   return flags;
 }

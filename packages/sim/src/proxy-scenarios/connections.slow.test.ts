@@ -191,9 +191,7 @@ test("CLIENT REPLY suppresses replies, also across a lost node", () => {
 test("inline commands, QUIT and refused commands work as on a node", () => {
   const { client } = start();
   client.events!.onData(
-    latin1Bytes(
-      'set k "a b"\r\nget k\r\nsentinel masters\r\nmulti\r\nsherd.once 1 1 1 exec\r\nexec\r\nquit\r\nget k\r\n',
-    ),
+    latin1Bytes('set k "a b"\r\nget k\r\nsherd.view\r\nmulti\r\nsherd.once 1 1 1 exec\r\nexec\r\nquit\r\nget k\r\n'),
   );
   expect(client.take(8).map((reply) => reply.slice(0, 27))).toEqual([
     "OK",

@@ -12,7 +12,7 @@ import {
 } from "./client/index.ts";
 import { type Caller, runNextJob } from "./jobs/index.ts";
 import { PATIENCE_MS } from "./timing.ts";
-import type { Command } from "./wire/index.ts";
+import type { Command, Endpoint } from "./wire/index.ts";
 
 /** With more input waiting than this, the socket is paused until all of it has run. */
 const BACKLOG_BYTES_PAUSE = 1024 * 1024;
@@ -99,6 +99,14 @@ export class Client implements ProxyClient, Caller {
 
   get bufferedBytes(): number {
     return this.input.bufferedBytes + this.upstream.bufferedBytes + this.lanes.bufferedBytes + this.output.unreadBytes;
+  }
+
+  get endpoint(): Endpoint | undefined {
+    const [, host, digits] = /^\[?(.+?)]?:(\d+)$/.exec(this.#socket.localAddress) ?? [];
+    if (host === undefined) return undefined;
+    const { id, namedAddresses } = this.shared;
+    const port = Number(digits);
+    return { id, port, host: namedAddresses.find((named) => named.port === port)?.host ?? host };
   }
 
   get mayBeGone(): boolean {

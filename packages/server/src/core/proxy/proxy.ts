@@ -56,6 +56,8 @@ export class RedisProxy {
       requiresPassword,
       isRouting: options.routing !== false,
       orderedPipelines: options.orderedPipelines,
+      id: options.identity.id.replaceAll("-", "").padEnd(40, "0"),
+      namedAddresses: options.namedAddresses ?? [],
       log,
       limits: { clientsMax, bufferBytesMax, pauseMsMax },
       sites,

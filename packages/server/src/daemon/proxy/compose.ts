@@ -1,5 +1,6 @@
 /** Assembles a proxy from core, sockets and TLS, and takes it apart again. */
 import { randomInt, randomUUID } from "node:crypto";
+import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
@@ -9,6 +10,7 @@ import { type ClientAddress, ClientPorts, startProxyHttp } from "../../front/pro
 import { SocketLimit } from "../../front/socket-limit.ts";
 import { LoopTimer } from "../../platform/loop-timer.ts";
 import { Dialer } from "../../platform/net/index.ts";
+import { PinnedCertificate } from "../../platform/tls/index.ts";
 import { addressText } from "../../remote/address.ts";
 import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
 import { withTimeout } from "../timeout.ts";
@@ -77,6 +79,7 @@ export class RunningProxy {
       },
       {
         identity: { id: randomUUID(), host: hostname(), listen, version: VERSION },
+        namedAddresses: config.listen.filter((address) => "host" in address).filter(({ host }) => isIP(host) === 0),
         site: this.#siteOf(config.site),
         standby: config.standby && this.#siteOf(config.standby),
         requiresPassword: this.#reliesOnPasswords,
@@ -151,8 +154,9 @@ export class RunningProxy {
     return this.#config.exposedAt !== undefined && this.#config.tls === undefined;
   }
 
-  #siteOf({ seeds, credentials, tls }: SiteConfig): ProxySite {
-    const network = new Dialer({ log: this.#log, tls, keepaliveMs: KEEPALIVE_MS });
+  #siteOf({ seeds, credentials, tls, pinnedCertificate }: SiteConfig): ProxySite {
+    const pinned = pinnedCertificate === undefined ? undefined : new PinnedCertificate(pinnedCertificate);
+    const network = new Dialer({ log: this.#log, tls, pinned, keepaliveMs: KEEPALIVE_MS });
     this.#dialers.push(network);
     return { seeds, credentials, network };
   }

@@ -16,6 +16,8 @@ import type { Label, ProxySettingName, ProxySettings } from "./settings.ts";
 
 export interface SiteConfig extends Omit<ProxySite, "network"> {
   readonly tls: ClientTls | undefined;
+  /** The file with the certificate that the nodes must have, in place of a CA. */
+  readonly pinnedCertificate?: string | undefined;
 }
 
 export interface ProxyConfig {
@@ -46,6 +48,8 @@ export interface ConfigContext {
   readonly listenDefault: string;
   /** The sockets of a service manager. If there are any, the proxy opens none of its own for clients. */
   readonly inherited?: readonly InheritedSocket[];
+  /** The nodes use the proxy's own certificate file, as those of `sherd start` do. */
+  readonly sameCertificate?: boolean | undefined;
   /** The credentials that apply if neither the settings nor a URL has any. */
   readonly fallback?: { readonly user?: string | undefined; readonly password?: string | undefined };
 }
@@ -78,7 +82,7 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
   const tls = serverTlsOf(settings);
   const isProtected = settings.insecure === true || tls?.clientAuth === "require";
   return {
-    site,
+    site: context.sameCertificate === true ? { ...site, pinnedCertificate: tls?.files.cert } : site,
     standby,
     listen,
     inherited,

@@ -3,13 +3,15 @@ import { connect as connectTls, createSecureContext, type SecureContext, type Se
 import { withServerName } from "@sherd/client";
 import { RateLimitedLog } from "../../core/base/index.ts";
 import type { Connection, ConnectionHandler, Env, Network } from "../../core/env/index.ts";
-import { TLS_CHECK_MS, tlsFailureText } from "../tls/index.ts";
+import { type PinnedCertificate, TLS_CHECK_MS, tlsFailureText } from "../tls/index.ts";
 import { isTlsFailure, NodeConnection } from "./connection.ts";
 
 export interface DialerOptions {
   readonly log: Env["log"];
   /** If set, connections use TLS and verify the server's name. The fields may change when the files are renewed. */
   readonly tls: Readonly<SecureContextOptions> | undefined;
+  /** If set, a server must have this certificate, and neither its CA nor its name is verified. */
+  readonly pinned?: PinnedCertificate | undefined;
   /** The idle time after which TCP keepalive probes start. */
   readonly keepaliveMs: number;
 }
@@ -30,18 +32,13 @@ export class Dialer implements Pick<Network, "dial"> {
   dial(host: string, port: number, handler: ConnectionHandler): Connection {
     const { tls, keepaliveMs } = this.#options;
     const remote = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-    const socket =
-      tls === undefined
-        ? connect({ host, port })
-        : connectTls(
-            withServerName({ host, port, secureContext: this.#contextOf(tls), rejectUnauthorized: true }, host),
-          );
+    const socket = tls === undefined ? connect({ host, port }) : this.#connectTls(host, port, tls);
     const opening = tls === undefined ? "connect" : "secureConnect";
     let isOpen = false;
     this.#sockets.add(socket);
     socket.once("connect", () => socket.setNoDelay(true).setKeepAlive(true, keepaliveMs));
     socket.once(opening, () => {
-      isOpen = true;
+      isOpen = !socket.destroyed;
     });
     socket.once("close", () => this.#sockets.delete(socket));
     socket.on("error", (error: NodeJS.ErrnoException) => {
@@ -49,6 +46,18 @@ export class Dialer implements Pick<Network, "dial"> {
       if (!isOpen || isTlsFailure(error)) this.#logFailure(remote, error);
     });
     return new NodeConnection(socket, opening, () => handler, remote);
+  }
+
+  #connectTls(host: string, port: number, tls: SecureContextOptions): Socket {
+    const { pinned } = this.#options;
+    const options = { host, port, secureContext: this.#contextOf(tls), rejectUnauthorized: pinned === undefined };
+    const socket = connectTls(withServerName(options, host));
+    if (pinned === undefined) return socket;
+    // This is the first listener, so nothing is written to a server that it refuses.
+    return socket.once("secureConnect", () => {
+      const refusal = pinned.check(socket.getPeerX509Certificate());
+      if (refusal !== undefined) socket.destroy(refusal);
+    });
   }
 
   /** Makes the next connection read the certificate files again. */

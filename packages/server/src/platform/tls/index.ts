@@ -27,6 +27,7 @@ export {
   TLS_QUEUED_HANDSHAKES_MAX,
 } from "./limits.ts";
 export { pemOf } from "./pem.ts";
+export { PinnedCertificate } from "./pinned-certificate.ts";
 export {
   type ClientAuth,
   createTlsServer,

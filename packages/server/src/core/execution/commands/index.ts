@@ -94,6 +94,7 @@ export {
 export { areSameIndexes, indexCalled, isSameIndex, StoredIndex } from "./families/search/stored-index.ts";
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
+export { PRIMARY_NAME } from "./families/server/sentinel.ts";
 export { encodeFence, readFence, SET_FENCE } from "./families/server/standby.ts";
 export { scoreIn } from "./families/sorted-sets/score.ts";
 export {

@@ -25,6 +25,9 @@ export interface Waiter {
 /** What all clients of a proxy share. */
 export interface Shared {
   readonly env: ProxyEnv;
+  /** The proxy's id as a sentinel. */
+  readonly id: string;
+  readonly namedAddresses: NonNullable<ProxyOptions["namedAddresses"]>;
   readonly log: RateLimitedLog;
   readonly limits: ProxyLimits;
   readonly counts: ProxyCounts;

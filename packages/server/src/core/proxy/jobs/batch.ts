@@ -35,5 +35,5 @@ export function deliver(caller: Caller, command: Command, reply: Frame): void {
   if (command.isAdministrative && !startsWith(reply, "-NOPERM") && !startsWith(reply, "-NOAUTH"))
     caller.shared.sites.active?.onAdministration();
   caller.shared.counts.commands += 1;
-  caller.output.reply(command.reply ?? reply);
+  caller.output.reply(command.reply?.(caller.endpoint, upstream.state?.resp ?? 2) ?? reply);
 }

@@ -1,4 +1,5 @@
 import type { Input, LaneAccess, Output, PendingWrites, RoundCosts, Shared, Upstream } from "../client/index.ts";
+import type { Endpoint } from "../wire/index.ts";
 
 /** The client for which a job runs. */
 export interface Caller {
@@ -9,6 +10,8 @@ export interface Caller {
   readonly writes: PendingWrites;
   readonly lanes: LaneAccess;
   readonly costs: RoundCosts;
+  /** Where the client has reached the proxy. It is undefined for a Unix socket. */
+  readonly endpoint: Endpoint | undefined;
   /** No more input will come: the client has closed its side (`ended`), or the proxy is stopping (`draining`). */
   readonly ending: "ended" | "draining" | undefined;
   /** When the client closed its side. It is infinite while it has not, or if the client has probably timed out. */

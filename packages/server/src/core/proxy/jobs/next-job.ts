@@ -77,7 +77,7 @@ function* runJob(caller: Caller, mayFormRound: boolean): Task {
     case "sync":
       return yield* runSync(caller, first);
     case "last":
-      deliver(caller, first, first.reply as Uint8Array);
+      deliver(caller, first, first.reply?.(undefined, 2) as Uint8Array);
       return caller.close();
   }
 }

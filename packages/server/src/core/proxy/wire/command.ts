@@ -22,8 +22,9 @@ import {
   searchCommands,
   word,
 } from "../../execution/commands/index.ts";
-import type { RequestParser } from "../../execution/resp/index.ts";
+import type { RequestParser, RespVersion } from "../../execution/resp/index.ts";
 import { errorFrame, type Frame } from "./frames.ts";
+import { type Endpoint, isSentinelQuery, sentinelReply } from "./sentinel.ts";
 
 /**
  * - `read`: repeating it does no harm.
@@ -62,6 +63,9 @@ export type CommandKind =
   | "multi"
   | "sync";
 
+/** A reply that depends on the client's connection. */
+type OwnReply = (self: Endpoint | undefined, resp: RespVersion) => Frame;
+
 /** A client's command. Its bytes stay valid for as long as it may be repeated. */
 export class Command {
   readonly kind: CommandKind;
@@ -72,14 +76,14 @@ export class Command {
   /** What is sent to the node. */
   readonly bytes: Uint8Array;
   /** The proxy's own reply, which replaces the node's. */
-  readonly reply: Frame | undefined;
+  readonly reply: OwnReply | undefined;
 
   constructor(
     kind: CommandKind,
     spec: CommandSpec | undefined,
     args: readonly Uint8Array[],
     bytes: Uint8Array,
-    reply?: Frame,
+    reply?: OwnReply,
   ) {
     this.kind = kind;
     this.spec = spec;
@@ -160,15 +164,12 @@ const isValid = (spec: CommandSpec, args: readonly Uint8Array[]): boolean =>
 export const REFUSED_BYTES: Uint8Array = encodeCommand(["SHERD.REFUSED"]);
 
 export const refusedCommand = (error: ErrorReply, kind: "read" | "last" = "read"): Command =>
-  new Command(kind, undefined, [], REFUSED_BYTES, errorFrame(error));
+  new Command(kind, undefined, [], REFUSED_BYTES, () => errorFrame(error));
 
-const NO_SENTINEL = refusedCommand(
-  err("this is a sherd proxy, which replaces Sentinel. Configure the client with this one address"),
-);
 const OWN_COMMAND = refusedCommand(
   err("this is a sherd proxy, which uses this command itself. Use a Redis client here, or connect to a node"),
 );
-const QUIT = new Command("last", undefined, [], REFUSED_BYTES, Uint8Array.of(0x2b, 0x4f, 0x4b, 0x0d, 0x0a));
+const QUIT = new Command("last", undefined, [], REFUSED_BYTES, () => Uint8Array.of(0x2b, 0x4f, 0x4b, 0x0d, 0x0a));
 const REPLY_ON = encodeCommand(["CLIENT", "REPLY", "ON"]);
 
 const SETTINGS: ReadonlySet<string> = new Set(
@@ -208,12 +209,15 @@ export function commandOf(parser: RequestParser): Command {
   const bytes = parser.received ?? encodeCommand([parser.arg(0), ...args]);
   const named = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
   if (named?.name === "quit") return QUIT;
-  if (named?.name === "sentinel") return NO_SENTINEL;
   if (named?.family === "sessions" || named?.family === "proxy" || named === proxyCommands.await) return OWN_COMMAND;
   const spec = named?.subcommands === undefined || args[0] === undefined ? named : findSubcommand(named, args[0]);
   // The node may be of a later release, and know the command.
   if (spec === undefined) return new Command("unrepeatable", undefined, args, bytes);
   if (!arityFits(spec, args.length)) return malformed(spec, args, bytes);
+  if (isSentinelQuery(spec)) {
+    const reply: OwnReply = (self, resp) => sentinelReply(spec, args, self, resp);
+    return new Command("read", undefined, [], REFUSED_BYTES, reply);
+  }
   // The proxy needs every reply, so it suppresses them itself. The node still checks the permission.
   if (spec.name === "client|reply" && /^(off|skip)$/.test(word(args[1] as Uint8Array)))
     return new Command("read", spec, args, REPLY_ON);

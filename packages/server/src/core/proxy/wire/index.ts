@@ -23,4 +23,5 @@ export {
   startsWith,
 } from "./frames.ts";
 export { type Address, addressText, Link, type LinkHandler } from "./link.ts";
+export type { Endpoint } from "./sentinel.ts";
 export { newToken } from "./token.ts";

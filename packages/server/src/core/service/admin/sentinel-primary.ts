@@ -1,11 +1,10 @@
 import { LEADER_WAIT_MS, META_GROUP, type NodeId, utf8Bytes } from "../../base/index.ts";
+import { PRIMARY_NAME } from "../../execution/commands/index.ts";
 import { type NodeApi, onDemotion } from "../../node/index.ts";
 import type { NodeInfo } from "../../replication/cluster/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
 import { MasterGuesses, type NamedNode } from "./sentinel-guesses.ts";
 
-/** The name under which clients look for the cluster. Sentinel's examples and most clients' defaults use it. */
-export const PRIMARY_NAME = "mymaster";
 const SWITCH_CHANNEL = utf8Bytes("+switch-master");
 const RESET_CHANNEL = utf8Bytes("+reset-master");
 

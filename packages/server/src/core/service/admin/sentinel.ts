@@ -8,11 +8,12 @@ import {
   NIL_ARRAY,
   type NodeHandler,
   type NodeHandlers,
+  PRIMARY_NAME,
   type Reply,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { NamedNode } from "./sentinel-guesses.ts";
-import { PRIMARY_NAME, type SentinelPrimary } from "./sentinel-primary.ts";
+import type { SentinelPrimary } from "./sentinel-primary.ts";
 import type { AdminSources, Caller } from "./sources.ts";
 
 const NO_SUCH_PRIMARY = err(`No such master with that name. The name of a sherd cluster is ${PRIMARY_NAME}.`);

@@ -278,14 +278,24 @@ export class PubSub implements LocalSubscribers {
 
   /**
    * Sends a message from the server itself, such as Sentinel's `+switch-master`, to the subscribers on this node only.
-   * Patterns match it too, because Lettuce listens to its sentinels with `PSUBSCRIBE *`.
+   * Patterns match it too, because Lettuce listens to its sentinels with `PSUBSCRIBE *`. The clients of a proxy do not
+   * get it, because they would leave the proxy for the node that it names.
    */
   announce(channel: Uint8Array, message: Uint8Array): void {
-    if (this.#deliver(false, channel, message) > 0) this.#node.requestIteration();
+    const send = ({ members }: Audience, reply: Reply): number => {
+      const direct = [...members].filter(({ proxyToken }) => proxyToken === undefined);
+      const pushed = new PushedMessage(reply);
+      for (const receiver of direct) {
+        receiver.catchUp();
+        receiver.push(pushed, false);
+      }
+      return direct.length;
+    };
+    if (this.#deliver(false, channel, message, { send }) > 0) this.#node.requestIteration();
   }
 
   /** `channel` and `message` may be views of a buffer that is reused, so they are copied. */
-  #deliver(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
+  #deliver(sharded: boolean, channel: Uint8Array, message: Uint8Array, sender: Pick<PubSub, "send"> = this): number {
     const byName = sharded ? this.#shardChannels : this.#channels;
     if (byName.size === 0 && (sharded || this.#patterns.size === 0)) return 0;
     const name = latin1(channel);
@@ -294,13 +304,13 @@ export class PubSub implements LocalSubscribers {
     let received = 0;
     if (audience !== undefined) {
       own = message.slice();
-      received += this.send(audience, pushOf(sharded ? "smessage" : "message", channel.slice(), own));
+      received += sender.send(audience, pushOf(sharded ? "smessage" : "message", channel.slice(), own));
     }
     if (sharded) return received;
     for (const pattern of this.#patterns.values()) {
       if (!pattern.glob.matches(name)) continue;
       own ??= message.slice();
-      received += this.send(pattern.audience, pushOf("pmessage", pattern.bytes, channel.slice(), own));
+      received += sender.send(pattern.audience, pushOf("pmessage", pattern.bytes, channel.slice(), own));
     }
     return received;
   }

@@ -17,6 +17,8 @@ export interface Receiver {
   readonly publicId: number;
   readonly name: string;
   readonly resp: RespVersion;
+  /** It is set if the client is behind a proxy. */
+  readonly proxyToken?: string | undefined;
   readonly socket: { readonly remoteAddress: string };
   /** The bytes of output that the kernel has not accepted yet. */
   readonly unsentBytes: number;

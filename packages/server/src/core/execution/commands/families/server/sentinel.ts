@@ -1,6 +1,9 @@
 import { defineCommand, helpCommand, type NodeCommand } from "../../machinery/spec/define.ts";
 import type { CommandSpec } from "../../types.ts";
 
+/** The name under which clients look for the cluster. Sentinel's examples and most clients' defaults use it. */
+export const PRIMARY_NAME = "mymaster";
+
 /**
  * Unlike in Redis Sentinel, these are not administrative commands, because applications send them with their own user.
  */
