@@ -255,7 +255,7 @@ test("`sherd start --proxy-port` shows, restarts and stops its proxy", async () 
     ...flagsOf(await authority.issue("node")),
   ];
   const { launcher } = await start(temporaryData(), ...flags, "--proxy-port", "0");
-  const port = Number(/^ {2}proxy +RESP 127\.0\.0\.1:(\d+)$/m.exec(launcher.output)?.[1]);
+  const port = Number(/^ {2}proxy +RESP 127\.0\.0\.1:(\d+) /m.exec(launcher.output)?.[1]);
   expect(launcher.output).toContain(`redis-cli -h 127.0.0.1 -p ${port} `);
   const tls = { ca: authority.text, ...(await authority.make("client")) };
   const count = async (): Promise<unknown> => {

@@ -1,4 +1,4 @@
-import { freePorts, SherdProcess } from "@sherd/testkit";
+import { freePortRange, freePorts, SherdProcess } from "@sherd/testkit";
 import { Redis } from "ioredis";
 import { onTestFinished } from "vitest";
 import { eventually } from "./wait.ts";
@@ -18,7 +18,8 @@ export interface Answer {
 
 /** Runs `sherd start` with one node on free ports, at most until the test finishes. */
 export async function startSingleNode(data: string, ...args: readonly string[]): Promise<SingleNode> {
-  const ports = await freePorts(5);
+  // The node of a new cluster takes the port after that of its proxy.
+  const ports = [await freePortRange(2), ...(await freePorts(4))];
   const flags = ["--resp-port", "--cluster-port", "--grpc-port", "--peer-port", "--http-port"];
   const addresses = flags.flatMap((flag, at) => [flag, `${ports[at]}`]);
   const launcher = new SherdProcess(["start", "--data", data, ...addresses, ...args]);

@@ -16,7 +16,8 @@ const OPTIONS: ChaosOptions = {
   rounds: 3,
   faults: ["kill", "pause"],
   nodes: 3,
-  shards: 3,
+  preset: "redis",
+  shards: 1,
   replicas: 3,
   clients: 10,
 };
@@ -34,15 +35,15 @@ async function run(options: ChaosOptions, hooks: ChaosHooks): Promise<ChaosResul
   return result;
 }
 
-test(
-  "a cluster of real nodes under load stays linearizable through kill -9 and SIGSTOP",
-  async () => {
-    const result = await run(OPTIONS, { print: () => {} });
+test.each([OPTIONS, { ...OPTIONS, shards: 3 }, { ...OPTIONS, preset: "cluster", shards: 3 } as const])(
+  "real nodes with the preset $preset and $shards shards stay linearizable through kill -9 and SIGSTOP",
+  async (options) => {
+    const result = await run(options, { print: () => {} });
     expect(result.failure).toBeUndefined();
     // These are the faults that this seed schedules.
     expect(Object.fromEntries(faultCounts(result.injected))).toEqual({ pause: 1, kill: 2 });
     expect(result.verdicts).toMatchObject({ broken: [] });
-    expect(result.verdicts?.linearizable).toBeGreaterThanOrEqual(OPTIONS.shards);
+    expect(result.verdicts?.linearizable).toBeGreaterThanOrEqual(options.shards);
     // A slow host may not check every history in time. That is reported, but is not a failure.
     const undecided = result.verdicts?.undecided ?? 0;
     if (undecided > 0) console.warn(`UNDECIDED: ${undecided} histories of ${result.keys} were not checked.`);

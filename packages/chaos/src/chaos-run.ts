@@ -120,7 +120,8 @@ export class ChaosRun {
     this.#environment = environment;
     this.#skipped.push(...environment.skipped);
     const hosts = names.map((name) => environment.host(name, 0));
-    const file = await ProcessCluster.plan({ nodes: count, shards, replicas, hosts });
+    const preset = this.#options.preset === "redis" ? "redis" : undefined;
+    const file = await ProcessCluster.plan({ nodes: count, preset, shards, replicas, hosts });
     // There is no await from here until the nodes are spawned, so `clean` sees either all of them or none.
     this.#failed.throwIfAborted();
     const cluster = new ProcessCluster(file, {
@@ -142,7 +143,9 @@ export class ChaosRun {
     this.#failed.throwIfAborted();
     this.#watch = new ClusterWatch(cluster, this.#record, () => this.recorder.nowMs);
     await this.#watch.start(() => this.referee.settle(this.recorder.nowMs), this.#fail);
-    this.#print(`${count} nodes, ${shards} shards of ${replicas} replicas, seed ${this.#options.seed}`);
+    this.#print(
+      `${count} nodes, ${shards} shards of ${replicas} replicas, preset ${this.#options.preset}, seed ${this.#options.seed}`,
+    );
     for (const what of this.#skipped) this.#print(`SKIPPED ${what}`);
     await this.#startClients(nodes);
   }

@@ -3,7 +3,14 @@ import { FAULT_KINDS } from "./faults/index.ts";
 import { parseOptions } from "./options.ts";
 
 test("the defaults are all faults, three nodes and a random seed", () => {
-  expect(parseOptions([])).toMatchObject({ minutes: 5, faults: FAULT_KINDS, nodes: 3, replicas: 3, shards: 5 });
+  expect(parseOptions([])).toMatchObject({ minutes: 5, faults: FAULT_KINDS, nodes: 3, replicas: 3 });
+  const shapes = ["0", "1", "2", "3"].map((seed) => parseOptions(["--seed", seed]));
+  expect(shapes.map(({ preset, shards }) => `${preset} ${shards}`)).toEqual([
+    "redis 1",
+    "redis 5",
+    "redis 1",
+    "cluster 5",
+  ]);
   expect(parseOptions([]).seed).not.toBe(parseOptions([]).seed);
 });
 

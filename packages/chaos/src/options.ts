@@ -9,6 +9,7 @@ export interface ChaosOptions {
   readonly rounds: number;
   readonly faults: readonly FaultKind[];
   readonly nodes: number;
+  readonly preset: "redis" | "cluster";
   readonly shards: number;
   readonly replicas: number;
   readonly clients: number;
@@ -16,10 +17,17 @@ export interface ChaosOptions {
 
 export const USAGE: string = `usage: npm run chaos -- [--minutes 5] [--rounds N] [--seed N]
                        [--faults ${FAULT_KINDS.join(",")}]
-                       [--nodes 3] [--shards 5] [--replicas N] [--clients 10]`;
+                       [--nodes 3] [--preset redis|cluster] [--shards N] [--replicas N] [--clients 10]`;
 
 const NODES_MAX = 9;
 const REPLICAS_MAX = 7;
+/** The seed selects the cluster, unless options name it. The default cluster is the most frequent. */
+const SHAPES = [
+  { preset: "redis", shards: "1" },
+  { preset: "redis", shards: "5" },
+  { preset: "redis", shards: "1" },
+  { preset: "cluster", shards: "5" },
+] as const;
 const SEEDS = 2 ** 32;
 
 /** Parses the command line. Throws a RangeError or TypeError that describes the problem. */
@@ -32,7 +40,8 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
       rounds: { type: "string" },
       faults: { type: "string", default: FAULT_KINDS.join(",") },
       nodes: { type: "string", default: "3" },
-      shards: { type: "string", default: "5" },
+      preset: { type: "string" },
+      shards: { type: "string" },
       replicas: { type: "string" },
       clients: { type: "string", default: "10" },
     },
@@ -40,13 +49,18 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   const minutes = Number(values.minutes);
   if (!(minutes > 0)) throw new RangeError("--minutes must be a positive number");
   const nodes = integer("nodes", values.nodes, NODES_MAX);
+  const seed = values.seed === undefined ? BigInt(Math.floor(Math.random() * SEEDS)) : seedOf(values.seed);
+  const shape = SHAPES[Number(seed % BigInt(SHAPES.length))] as (typeof SHAPES)[number];
+  const { preset = shape.preset, shards = shape.shards } = values;
+  if (preset !== "redis" && preset !== "cluster") throw new RangeError("--preset must be redis or cluster");
   return {
-    seed: values.seed === undefined ? BigInt(Math.floor(Math.random() * SEEDS)) : seedOf(values.seed),
+    seed,
     minutes,
     rounds: values.rounds === undefined ? Number.POSITIVE_INFINITY : integer("rounds", values.rounds, 1_000_000),
     faults: values.faults.split(",").map(faultOf),
     nodes,
-    shards: integer("shards", values.shards, 64),
+    preset,
+    shards: integer("shards", shards, 64),
     // By default every node has a replica of every shard, so a minority of the nodes is a minority of each shard.
     replicas: integer(
       "replicas",

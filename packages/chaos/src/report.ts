@@ -50,9 +50,10 @@ function verdict(options: ChaosOptions, result: ChaosResult): string[] {
 /** Returns the maximum duration of a run, in minutes. */
 export const minutesMax = (minutes: number): number => Math.ceil(minutes + MARGIN_MS / 60_000);
 
-function repeatCommand({ seed, minutes, rounds, faults, nodes, shards, replicas, clients }: ChaosOptions): string {
+function repeatCommand(options: ChaosOptions): string {
+  const { seed, minutes, rounds, faults, nodes, preset, shards, replicas, clients } = options;
   const length = `--minutes ${minutes}${Number.isFinite(rounds) ? ` --rounds ${rounds}` : ""}`;
-  const shape = `--nodes ${nodes} --shards ${shards} --replicas ${replicas} --clients ${clients}`;
+  const shape = `--nodes ${nodes} --preset ${preset} --shards ${shards} --replicas ${replicas} --clients ${clients}`;
   return `npm run chaos -- --seed ${seed} ${length} --faults ${faults.join(",")} ${shape}`;
 }
 

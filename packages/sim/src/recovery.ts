@@ -6,6 +6,7 @@ import {
   coordinatorOf,
   placementsOf,
   requestCheck,
+  unsetSafeSettings,
 } from "sherd/core/replication/cluster";
 import type { Handovers, Operation } from "./checkers/index.ts";
 import type { Cluster } from "./cluster.ts";
@@ -107,6 +108,9 @@ export class Recovery {
       for (const host of this.#intactHosts()) if (operator.ask(host, away)) break;
       return false;
     });
+    this.#until("every cluster gets the safe settings", this.#world.nowMs, "the edit of the map", () =>
+      this.#intactHosts().every(({ node }) => node && Object.keys(unsetSafeSettings(node.map)).length === 0),
+    );
   }
 
   /** Waits until every healthy node knows the time, and no shard's log time is far ahead of it. */

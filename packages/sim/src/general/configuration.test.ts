@@ -1,4 +1,5 @@
 import { LEVEL_NEWEST } from "sherd/core/base";
+import { PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { SITUATIONS } from "../idle-workers/index.ts";
 import { drawProfile } from "../profile.ts";
@@ -30,6 +31,12 @@ test("each workload meets each operator, size of cluster and kind of fault", () 
     const missed = PROFILES["everything"]!.faults.filter((kind) => !own.some(({ faults }) => faults.weights[kind]));
     expect(missed, workload).toEqual([]);
   }
+});
+
+test("most runs have the default preset, and some have the preset cluster", () => {
+  const shareOf = (settings: unknown) => runs.filter(({ plan }) => plan.settings === settings).length / runs.length;
+  expect(shareOf(PRESET_SETTINGS.redis)).toBeGreaterThan(0.5);
+  expect(shareOf(undefined)).toBeGreaterThan(0.1);
 });
 
 test("runs start at every format level", () => {

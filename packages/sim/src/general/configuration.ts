@@ -48,10 +48,9 @@ export function configurationOf(
     options.startsNew === true ||
     (needsNewest && profile.startsNew);
   const newDirectoryLevels = drawLevels(random, profile, isNew);
-  // Older releases cannot bootstrap from a map with settings.
-  const hasSettings = profile.drawsCluster && newDirectoryLevels === NEW_DIRECTORY;
+  const settings = drawSettings(random.stream("settings"), profile, options, newDirectoryLevels);
   return {
-    plan: hasSettings ? { ...plan, settings: drawSettings(random.stream("settings")) } : plan,
+    plan: settings === undefined ? plan : { ...plan, settings },
     newDirectoryLevels,
     changesMembers,
   };
@@ -72,14 +71,28 @@ function drawLevels(random: Random, { upgradesFrom, drawsCluster, archive }: Pro
   if (isNew || (archive && !drawsCluster)) return NEW_DIRECTORY;
   const oldest = RollingUpgrade.drawDirectoryLevels(random);
   const later = random.stream("later level");
+  if (drawsCluster && random.stream("new cluster").chance(0.3)) return NEW_DIRECTORY;
   if (!drawsCluster || oldest === NEW_DIRECTORY || (!archive && later.chance(0.3))) return oldest;
   const first = archive ? firstLevelOf("hasArchive") : LEVEL_3;
   return RollingUpgrade.createdAt(first + later.below(LEVEL_NEWEST - first));
 }
 
-/** Operators change further settings during the run: read leases, the order of pipelines, events and eviction. */
-function drawSettings(random: Random): Partial<ClusterSettings> {
-  if (random.chance(0.4)) return PRESET_SETTINGS.redis;
+/**
+ * Most clusters have the default preset. Undefined stands for the preset `cluster`. Operators change further settings during
+ * the run: read leases, the order of pipelines, events and eviction.
+ */
+function drawSettings(
+  random: Random,
+  { drawsCluster }: Profile,
+  { workloads }: RunOptions,
+  levels: RecordedLevels,
+): Partial<ClusterSettings> | undefined {
+  // Older releases cannot bootstrap from a map with settings.
+  if (levels.directoryLevel < firstLevelOf("storesNodeDefaults")) return undefined;
+  // The runs of a deliberate bug contain only what the bug needs.
+  if (!drawsCluster && workloads !== undefined) return undefined;
+  if (random.chance(0.75)) return PRESET_SETTINGS.redis;
+  if (!drawsCluster || levels !== NEW_DIRECTORY || random.chance(0.4)) return undefined;
   return {
     respPortMode: random.pick(RESP_PORT_MODES),
     closeWhenCutOff: random.chance(0.3),
@@ -96,6 +109,6 @@ export function describeConfiguration({ plan, newDirectoryLevels }: Configuratio
     `shards: ${plan.shards.length}`,
     `replicas: ${plan.shards[0]?.replicas.length}`,
     `first level: ${newDirectoryLevels.directoryLevel}`,
-    ...(plan.settings === PRESET_SETTINGS.redis ? ["the preset"] : []),
+    ...(plan.settings === PRESET_SETTINGS.redis ? ["the default preset"] : []),
   ];
 }

@@ -47,6 +47,7 @@ export { ArchiveSource } from "./archive/source.ts";
 export { StandbyRelease } from "./archive/standby-release.ts";
 export { BacklogLimit, WriteLimiter } from "./catch-up/index.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
+export { SafeSettings } from "./cluster-map/safe-settings.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";
 export type { DataSizeStatus } from "./data-size/data-size.ts";
 export { DiskMonitor, ElectionGuard, LeadershipBackoff, OperationAges } from "./disk-health/index.ts";
