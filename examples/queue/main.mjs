@@ -9,7 +9,7 @@ import { Redis } from "ioredis";
 const JOBS = 10_000;
 const PRODUCERS = 16;
 const WORKERS = 16;
-const [port = "6400", data = "data"] = process.argv.slice(2);
+const [port = "6379", data = "data"] = process.argv.slice(2);
 const queue = `example-jobs:${Date.now()}`;
 
 /** The number of times that a worker has received each job. */
@@ -59,9 +59,7 @@ async function requireServer() {
     await once(socket, "connect");
     socket.destroy();
   } catch (error) {
-    console.error(`No proxy or node answers on port ${port} (${error.code}). Start them in another terminal:`);
-    console.error("  npm start -- --preset redis --proxy-port 6400");
-    console.error(`If the cluster in ${data} was created without the preset, also pass --resp-port-mode single.`);
+    console.error(`Nothing answers on port ${port} (${error.code}). Run \`npm start\` in another terminal.`);
     process.exit(2);
   }
 }

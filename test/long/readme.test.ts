@@ -79,7 +79,7 @@ test("the README's queue loses and doubles no job, unless it bypasses the proxy"
   const { code, output } = await shell(`${command}`);
   expect({ code, output: anyNode(output) }).toEqual({ code: 0, output: anyNode(`${printed}`) });
 
-  const direct = `node_modules/.bin/sherd wait --ready --url 127.0.0.1:6380 && ${command} 6379`;
+  const direct = `node_modules/.bin/sherd wait --ready --url 127.0.0.1:6381 && ${command} 6380`;
   let bypassed = await shell(direct);
   for (let kills = 1; kills < KILLS_MAX && bypassed.code === 0; kills++) bypassed = await shell(direct);
   expect(bypassed).toEqual({ code: 1, output: expect.stringMatching(/ [1-9]\d* (lost|doubled)/) });
