@@ -87,6 +87,7 @@ export default defineConfig({
     forceRerunTriggers: [...configDefaults.forceRerunTriggers, "**/packages/*/src/**/!(*.test).ts"],
     setupFiles: [
       source("scripts/sources/register.mjs"),
+      source("scripts/hide-test-variables.ts"),
       source("scripts/seed-properties.ts"),
       source("scripts/equal-bytes.ts"),
       source("scripts/measure-cpu.ts"),

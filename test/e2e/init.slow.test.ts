@@ -38,7 +38,7 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
       ...(name === "app" && { SHERD_PROXY_OPTIONS: `--listen 127.0.0.1:${proxyPort}` }),
     });
 
-  /** The test runner's own variables, such as SHERD_REQUIRE_REDIS, are not settings. */
+  /** The operator's shell has only the variables of its folder. */
   const inherited = Object.keys(process.env).filter((name) => name.startsWith("SHERD_"));
   const operator = (script: string, ...args: string[]): Promise<Run> =>
     run("sh", ["-ec", `unset ${inherited.join(" ")}; . "$0"; ${script}`, folder("operator", "env"), ...args], {
@@ -102,7 +102,7 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
     await output("sherd wait --ready");
     await expect.poll(() => NODES.flatMap(permitsOf), WAIT).toEqual([]);
     expect(await output("redis-cli acl whoami")).toBe("operator");
-    expect(await output("sherd config start")).not.toContain("is not a setting");
+    expect(await output("sherd config start")).not.toContain("unknown environment variable");
   });
 
   step("serves an application through the proxy, but lets it administer nothing", async () => {

@@ -3,13 +3,15 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, resolve as resolvePath } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isTestVariable } from "./test-variables.ts";
 
 /** A node with a supervisor's channel cannot restart itself with the allocator's settings, so it gets them as from `sherd start`. */
 function environmentOf(cli: string): NodeJS.ProcessEnv {
+  const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => !isTestVariable(name)));
   const file = resolvePath(dirname(cli), "allocator.cjs");
-  if (!existsSync(file)) return process.env;
+  if (!existsSync(file)) return inherited;
   const { ALLOCATOR_SETTINGS } = createRequire(file)(file) as { readonly ALLOCATOR_SETTINGS: NodeJS.ProcessEnv };
-  return { ...ALLOCATOR_SETTINGS, ...process.env };
+  return { ...ALLOCATOR_SETTINGS, ...inherited };
 }
 
 /** The built executable that users run. The relative path is the same from the sources and from the build. */

@@ -3,6 +3,7 @@ import { Command, Help } from "commander";
 import { VERSION } from "../daemon/version.ts";
 import { refuseMisplacedUrls } from "./options/misplaced-urls.ts";
 import { checkUnusedOptions } from "./options/unused-options.ts";
+import { refuseUnknownVariables } from "./options/variables.ts";
 
 interface Subcommand {
   readonly name: string;
@@ -104,7 +105,9 @@ export async function loadProgram(first = ""): Promise<Command> {
       for (const name of names) findCommand(cluster, name)?.helpGroup(task);
     cluster.commandsGroup(HELP).helpCommand(true);
   }
-  return checkUnusedOptions(refuseMisplacedUrls(program)).commandsGroup(HELP).helpCommand(true);
+  return checkUnusedOptions(refuseUnknownVariables(refuseMisplacedUrls(program)))
+    .commandsGroup(HELP)
+    .helpCommand(true);
 }
 
 /** Builds the top of the tree without loading anything. Its commands have only their names and summaries. */

@@ -5,6 +5,12 @@ export const URL_VARIABLE = "SHERD_URL";
 /** The location of the continuous backup. Only units and shells read it, and pass it to a command. */
 export const ARCHIVE_VARIABLE = "SHERD_ARCHIVE";
 
+/** The variable that lists the host agents to send requests to. */
+export const MACHINES_VARIABLE = "SHERD_MACHINES";
+
+/** The variables from which the systemd units in `deploy` take further flags. */
+export const UNIT_VARIABLES = ["SHERD_BACKUP_OPTIONS", "SHERD_PROXY_OPTIONS"] as const;
+
 /** The further variables of `sherd proxy`, which may hold passwords. */
 export const PROXY_VARIABLES = { standbyUrl: "SHERD_STANDBY_URL", httpPassword: "SHERD_HTTP_PASSWORD" } as const;
 

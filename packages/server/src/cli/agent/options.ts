@@ -8,7 +8,7 @@ import {
   formatAgentAddress,
   requestAgent,
 } from "../../daemon/agent/index.ts";
-import { MACHINES_VARIABLE } from "../../daemon/settings/index.ts";
+import { MACHINES_VARIABLE } from "../../daemon/client-variables.ts";
 import { hostSchema } from "../../planning/cluster-file.ts";
 import { type ClientTls } from "../../remote/address.ts";
 import { diagnosed } from "../../remote/diagnosis.ts";

@@ -7,6 +7,7 @@ import { exitCodeOf } from "../exit-code.ts";
 import { HEARTBEAT_MS } from "../limits.ts";
 import type { LogFormat } from "../node-log.ts";
 import type { NodeMessage } from "../node-process.ts";
+import { checkVariables } from "../settings/variables.ts";
 import { printError, textOf } from "../stderr.ts";
 import { onStopSignals, terminalSignals } from "../stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED } from "../supervision.ts";
@@ -39,6 +40,7 @@ export async function runProxy(given: object, options: ProxyProcessOptions): Pro
   };
   process.on("uncaughtException", fatal).on("unhandledRejection", fatal);
   try {
+    await checkVariables(process.env);
     const settings = checkProxySettings(given, options.label);
     const log = logFrom(settings.logLevel ?? "info", write);
     const warn = (text: string): void => log("warn", text);

@@ -6,8 +6,8 @@
  *
  * Invariants
  * - The order of precedence is flag, environment, file, default. Values from different sources are never merged.
- * - No input is ignored. A misspelled name or an invalid value is an error that names its source. The exception is an
- *   unknown variable that starts with SHERD_: it is only a warning, because other software may have set it.
+ * - No input is ignored. A misspelled name or an invalid value is an error that names its source. So is an unknown
+ *   variable that starts with SHERD_, unless Kubernetes has set it for a Service.
  * - The value of a secret never appears in a message or in the output of `sherd config`.
  *
  * This module does not know what the settings do, and does not change them while a node runs.
@@ -15,10 +15,8 @@
 export { initialParameters } from "./parameters.ts";
 export { adviceForRedisName } from "./redis-names.ts";
 export {
-  CONFIG_VARIABLE,
   checkSettings,
   type EffectiveSetting,
-  MACHINES_VARIABLE,
   nodeEnvironment,
   type Resolved,
   requireSettings,
@@ -40,3 +38,4 @@ export {
   variableName,
 } from "./table.ts";
 export type { SettingValues } from "./values.ts";
+export { CONFIG_VARIABLE } from "./variables.ts";

@@ -1,11 +1,7 @@
-import { SherdError } from "../../core/base/index.ts";
 import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { placeholderWarningOf } from "../../platform/placeholders.ts";
 import { userPath } from "../../platform/user-path.ts";
-import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, PROXY_VARIABLES, URL_VARIABLE } from "../client-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";
-import { nearest } from "./nearest.ts";
-import { adviceForRedisName } from "./redis-names.ts";
 import { fromText, isValue, resolvePath, textOf, validate } from "./schema.ts";
 import {
   type CommandName,
@@ -16,7 +12,9 @@ import {
   settingNames,
   variableName,
 } from "./table.ts";
+import { unknownVariables } from "./unknown-variables.ts";
 import type { SettingValues } from "./values.ts";
+import { CONFIG_VARIABLE, type Environment, givenText, invalid } from "./variables.ts";
 
 /** The origin of a setting's value. */
 export type Source =
@@ -40,24 +38,6 @@ export interface Resolved {
   readonly warnings: readonly string[];
 }
 
-/** The variable that names the configuration file. It is not a setting, so a file cannot name another file. */
-export const CONFIG_VARIABLE = "SHERD_CONFIG";
-
-const PREFIX = "SHERD_";
-
-/** The variable that lists the host agents to send requests to. */
-export const MACHINES_VARIABLE = "SHERD_MACHINES";
-/** The variables that client commands read. They are not settings, and cause no warning. */
-const CLIENT_VARIABLES: readonly string[] = [
-  MACHINES_VARIABLE,
-  URL_VARIABLE,
-  ARCHIVE_VARIABLE,
-  ...Object.values(PROXY_VARIABLES),
-  ...Object.values(ACCESS_VARIABLES).flatMap((variables) => Object.values(variables)),
-];
-
-type Environment = Readonly<Record<string, string | undefined>>;
-
 export interface Given {
   readonly command: CommandName;
   /** The flags that were passed, without defaults. */
@@ -67,25 +47,19 @@ export interface Given {
   readonly file?: string | undefined;
 }
 
-/**
- * Matches a variable that counts as unset. Compose files and shells pass unset variables on as empty strings. If an
- * environment file has Windows line endings, the shell leaves a carriage return in the value.
- */
-const EMPTY = /^[\r\n]*$/;
-
 /** Computes the effective settings. Throws SHERD_CONFIG_INVALID with one line for each problem. */
 export function resolveSettings(given: Given): Resolved {
   const { command, environment } = given;
   const path = given.file ?? (environment[CONFIG_VARIABLE] || undefined);
   const file: ConfigFile | undefined = path === undefined ? undefined : readConfigFile(userPath(path), command);
-  const problems = [...(file?.problems ?? [])];
+  const problems = [...(file?.problems ?? []), ...unknownVariables(environment, command)];
   const all = settingNames(command).map((name): EffectiveSetting => {
     if (given.flags[name] !== undefined) {
       return { name, value: resolvePath(name, given.flags[name]), source: { kind: "flag", flag: flagName(name) } };
     }
     const variable = variableName(name);
-    const text = environment[variable] ?? "";
-    if (!EMPTY.test(text)) {
+    const text = givenText(environment, variable);
+    if (text !== undefined) {
       const validated = fromText(name, text);
       if (isValue(validated)) {
         return { name, value: resolvePath(name, validated.value), source: { kind: "environment", variable } };
@@ -98,11 +72,7 @@ export function resolveSettings(given: Given): Resolved {
   });
   if (problems.length > 0) throw invalid(problems);
   const set = all.filter(({ value }) => value !== undefined).map(({ name, value }) => [name, value]);
-  const warnings = [
-    ...all.flatMap(secretWarnings),
-    ...all.flatMap(placeholderWarnings),
-    ...warningsOf(environment, command),
-  ];
+  const warnings = [...all.flatMap(secretWarnings), ...all.flatMap(placeholderWarnings)];
   const values = Object.fromEntries(set) as SettingValues;
   if (given.flags.joinToken !== undefined && values.join === undefined)
     warnings.push("--join-token has no effect without --join");
@@ -123,35 +93,8 @@ function placeholderWarnings({ name, value, source }: EffectiveSetting): string[
   return [`${sourceText(source)}: ${name} ${warning}${advice}`];
 }
 
-const sentence = (problem: string): string => (problem.endsWith("?") ? problem : `${problem}.`);
-
-const invalid = (problems: readonly string[]): SherdError =>
-  new SherdError(
-    "SHERD_CONFIG_INVALID",
-    problems.length === 1 ? sentence(problems[0] as string) : `\n  ${problems.join("\n  ")}\n`,
-  );
-
-/** Warns about unknown SHERD_ variables. They are not errors, because other software may use the same prefix. */
-function warningsOf(environment: Environment, command: CommandName): string[] {
-  const known = [...settingNames().map(variableName), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
-  const warnings: string[] = [];
-  for (const [variable, text] of Object.entries(environment)) {
-    if (!variable.startsWith(PREFIX) || known.includes(variable) || isServiceLink(variable, text ?? "")) continue;
-    const meant = nearest(variable.slice(PREFIX.length), settingNames());
-    const hint = meant === undefined ? "it is ignored" : `did you mean ${variableName(meant)}?`;
-    const advice = adviceForRedisName(variable.slice(PREFIX.length), command, variableName);
-    warnings.push(`${variable} is not a setting; ${advice ?? hint}`);
-  }
-  return warnings;
-}
-
-/** Detects the variables that Kubernetes sets in every container for a service whose name starts with "sherd". */
-const isServiceLink = (variable: string, text: string): boolean =>
-  /_SERVICE_(?:HOST|PORT)(?:_[A-Z0-9_]+)?$|_PORT_\d+_(?:TCP|UDP)(?:_(?:PROTO|PORT|ADDR))?$/.test(variable) ||
-  /^(?:tcp|udp):\/\//.test(text);
-
 /** Throws SHERD_CONFIG_INVALID if a required setting is missing. */
-export function requireSettings({ command, values, warnings }: Resolved): void {
+export function requireSettings({ command, values }: Resolved): void {
   const missing = settingNames(command).filter((name) => {
     const { requiredBy, unless }: Setting = SETTINGS[name];
     return (
@@ -162,8 +105,7 @@ export function requireSettings({ command, values, warnings }: Resolved): void {
   const lines = missing.map(
     (name) => `${name} is not set: use ${flagName(name)}, ${variableName(name)} or a configuration file`,
   );
-  // Include the warnings, because the missing setting may have been misspelled.
-  throw invalid([...lines, ...warnings]);
+  throw invalid(lines);
 }
 
 /**
@@ -197,6 +139,9 @@ export function sourceText(source: Source): string {
   }
 }
 
+/** The settings of `sherd start` that `startNode` handles itself. */
+const ALSO_EMBEDDED: readonly SettingName[] = ["preset", "shards", "proxyPort"];
+
 /** Validates the settings of an embedded node. Throws SHERD_CONFIG_INVALID with one line for each problem. */
 export function checkSettings(given: SettingValues): SettingValues {
   const problems: string[] = [];
@@ -206,6 +151,10 @@ export function checkSettings(given: SettingValues): SettingValues {
     const known = settingNames().find((setting) => setting === name);
     if (known === undefined) {
       problems.push(unknownSetting(name, "node"));
+      continue;
+    }
+    if (!SETTINGS[known].commands.includes("node") && !ALSO_EMBEDDED.includes(known)) {
+      problems.push(`${name} is a setting of \`sherd ${SETTINGS[known].commands[0]}\` only`);
       continue;
     }
     const validated = validate(known, value);

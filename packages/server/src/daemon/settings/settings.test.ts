@@ -215,34 +215,15 @@ test("a setting of another command is rejected", () => {
   expect(refusal("nodes: 5\n", "start")).toEqual([]);
 });
 
-test("the error for an invalid variable names it, and unknown SHERD_ variables cause a warning", () => {
+test("the error for an invalid variable names it", () => {
   expect(() => resolved({ environment: { SHERD_CACHE_MIB: "1e3" } })).toThrow(
     'SHERD_CONFIG_INVALID: SHERD_CACHE_MIB: expected an integer from 1 to 65536, not "1e3".',
   );
-  const environment = {
-    SHERD_CAHCE_MIB: "1",
-    SHERD_ANYTHING: "",
-    SHERD_USER: "me",
-    SHERD_PASSWORD: "secret",
-    OTHER: "1",
-  };
-  expect(resolved({ environment }).warnings).toEqual([
-    "SHERD_CAHCE_MIB is not a setting; did you mean SHERD_CACHE_MIB?",
-    "SHERD_ANYTHING is not a setting; it is ignored",
-  ]);
 });
 
-test("the variables of a Kubernetes service named sherd cause no warning", () => {
-  const environment = {
-    SHERD_SERVICE_HOST: "10.0.0.1",
-    SHERD_SERVICE_PORT: "6379",
-    SHERD_SERVICE_PORT_RESP: "6379",
-    SHERD_PORT: "tcp://10.0.0.1:6379",
-    SHERD_PORT_6379_TCP: "tcp://10.0.0.1:6379",
-    SHERD_PORT_6379_TCP_PROTO: "tcp",
-    SHERD_NODE_PORT_6379_TCP_ADDR: "10.0.0.1",
-  };
-  expect(resolved({ environment }).warnings).toEqual([]);
+test("an embedded node refuses the settings that only `sherd start` acts on", () => {
+  expect(() => settings.checkSettings({ nodes: 3 })).toThrow("nodes is a setting of `sherd start` only");
+  expect(() => settings.checkSettings({ replicas: 3 })).toThrow("replicas is a setting of `sherd start` only");
 });
 
 test("the error for a missing setting names its flag and its variable", () => {
@@ -250,7 +231,7 @@ test("the error for a missing setting names its flag and its variable", () => {
     "cluster is not set: use --cluster, SHERD_CLUSTER or a configuration file",
   );
   expect(() => requireSettings(resolved({ flags: { name: "a" }, environment: { SHERD_CLUSTR: "c" } }))).toThrow(
-    "SHERD_CLUSTR is not a setting; did you mean SHERD_CLUSTER?",
+    "unknown environment variable SHERD_CLUSTR; did you mean SHERD_CLUSTER?",
   );
   requireSettings(resolved({ flags: { name: "a", cluster: "c" } }));
   requireSettings(resolved({ command: "start" }));
@@ -316,9 +297,7 @@ test("a name of Redis gets the counterpart that the command has", () => {
   expect(refusal("bind: a\n", "start")).toEqual(['sherd.yaml:1:1: unknown setting "bind"; use host.']);
   expect(refusal("port: 1\n", "machine").join()).toContain("use respPort of `sherd node`");
   expect(refusal("maxMemory: 1gb\n").join()).toMatch(/memoryMib.*max-data-size/);
-  expect(resolved({ environment: { SHERD_PORT: "1" } }).warnings).toEqual([
-    "SHERD_PORT is not a setting; use SHERD_RESP_PORT",
-  ]);
+  expect(() => resolved({ environment: { SHERD_PORT: "1" } })).toThrow("SHERD_PORT; use SHERD_RESP_PORT");
 });
 
 test.each([`\${PW}`, `a\${PW:-b}`, "$PW", "$(PW)", "{{ PW }}", "%PW%"])(
