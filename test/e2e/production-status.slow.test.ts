@@ -1,4 +1,4 @@
-/** What `sherd status` says about open access and about what is missing for production, with real nodes. */
+/** What `sherd status` says about what is missing for production, with real nodes. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -11,26 +11,26 @@ import { flagsOf } from "../harness/tls-cluster.ts";
 const POLLING = { timeout: 30_000, interval: 200 };
 const PASSWORD = "secret";
 
-/** Returns a function that fetches the kinds of the missing items and the open nodes. It fails unless the exit code is 0. */
+/** Returns a function that fetches the kinds of the missing items. It fails unless the exit code is 0. */
 const observer = (cluster: ExposedCluster, options: () => string[]) => async () => {
   const { code, output } = await cluster.sherd("status", "--json", ...options());
   expect({ code, output }).toMatchObject({ code: 0 });
-  const { missingForProduction, openAccess, nodes } = JSON.parse(output) as ClusterStatus;
+  const { missingForProduction, nodes } = JSON.parse(output) as ClusterStatus;
   expect(nodes.filter(({ state }) => state !== "ready")).toEqual([]);
-  return { missing: missingForProduction.map(({ kind }) => kind), open: openAccess?.nodes };
+  return { missing: missingForProduction.map(({ kind }) => kind) };
 };
 
 test("each missing item disappears when its advice is followed, without a restart", async (context) => {
   const cluster = await ExposedCluster.create(context);
   const authority = await TestAuthority.create();
   const files = { a: await authority.issue("a", { hosts: [HOSTS.a] }), b: await authority.issue("b") };
-  const nodes = await cluster.start((name) => [...flagsOf(files[name]), "--tls-client-auth", "optional"]);
+  const nodes = await cluster.start((name) => [...flagsOf(files[name]), "--tls-client-auth", "optional", "--insecure"]);
   const login = { ca: authority.ca, password: "" };
   const options = () => ["--url", HOSTS.a, "--ca", login.ca, ...(login.password ? ["--password", PASSWORD] : [])];
   const observe = observer(cluster, options);
-  await expect.poll(observe, POLLING).toEqual({ missing: MISSING_KINDS, open: ["a", "b"] });
+  await expect.poll(observe, POLLING).toEqual({ missing: MISSING_KINDS });
   const { output } = await cluster.sherd("status", ...options());
-  expect(output).toMatch(/\n\nMissing for production:\n(- .+\n){4}\nWARNING: The cluster is open to other hosts/);
+  expect(output).toMatch(/\n\nMissing for production:\n(- .+\n){4}/);
   expect(output).toContain(`certificate of b (${HOSTS.b})`);
 
   const remedies: Record<MissingKind, () => unknown> = {
@@ -50,20 +50,20 @@ test("each missing item disappears when its advice is followed, without a restar
   for (const kind of missing.toSorted((left, right) => Number(left === "backup") - Number(right === "backup"))) {
     await remedies[kind]();
     missing = missing.filter((other) => other !== kind);
-    await expect.poll(observe, POLLING).toEqual({ missing, open: login.password ? undefined : ["a", "b"] });
+    await expect.poll(observe, POLLING).toEqual({ missing });
   }
-  expect((await cluster.sherd("status", ...options())).output).not.toMatch(/Missing|is open/);
+  expect((await cluster.sherd("status", ...options())).output).not.toMatch(/Missing/);
 
   await cluster.send(login, "ACL SETUSER forgotten on nopass ~* +@read");
   writeFileSync(cluster.clusterFile, '{ "begun": true "shards": 1 }');
-  await expect.poll(observe, POLLING).toEqual({ missing: ["password", "begun"], open: ["a", "b"] });
+  await expect.poll(observe, POLLING).toEqual({ missing: ["password", "begun"] });
   // A user who may only run INFO must not learn a name with which it could log in.
   expect((await cluster.sherd("status", "--json", ...options())).output).not.toContain("forgotten");
   await cluster.send(login, "ACL SETUSER forgotten off");
-  await expect.poll(observe, POLLING).toEqual({ missing: ["begun"], open: undefined });
+  await expect.poll(observe, POLLING).toEqual({ missing: ["begun"] });
 });
 
-test("a node is not open if it requires certificates or has --insecure", async (context) => {
+test("a password is missing even if a node requires certificates or has --insecure", async (context) => {
   const cluster = await ExposedCluster.create(context);
   const files = await (await TestAuthority.create()).issue("node", { hosts: Object.values(HOSTS) });
   const own = { a: [], b: ["--tls-client-auth", "no", "--insecure"] };
@@ -73,7 +73,7 @@ test("a node is not open if it requires certificates or has --insecure", async (
       observer(cluster, () => ["--url", HOSTS.a, ...flagsOf(files)]),
       POLLING,
     )
-    .toEqual({ missing: ["password", "backup", "begun"], open: undefined });
+    .toEqual({ missing: ["password", "backup", "begun"] });
 });
 
 test.for([
@@ -88,5 +88,5 @@ test.for([
       observer(cluster, () => ["--url", host]),
       POLLING,
     )
-    .toEqual({ missing, open: undefined });
+    .toEqual({ missing });
 });

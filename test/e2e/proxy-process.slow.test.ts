@@ -202,7 +202,7 @@ test("both sides use TLS with client certificates, and SIGHUP loads a new certif
   expect(await ask(connection, "DEL key")).toBe(1);
 });
 
-test("beyond loopback it needs TLS, passwords or --insecure", async (context) => {
+test("beyond loopback it needs client certificates, passwords or --insecure", async (context) => {
   // Nothing outside the namespace can reach its ports. The test connects through a Unix socket.
   const runner = await newNamespace(context);
   const inside = await TestCluster.create({ ...ONE_NODE, runner: () => runner });
@@ -222,15 +222,16 @@ test("beyond loopback it needs TLS, passwords or --insecure", async (context) =>
   }
   expect(open.output).not.toContain("listening on");
 
-  const { cert, key } = await (await TestAuthority.create()).issue("proxy");
+  const { cert, key, ca } = await (await TestAuthority.create()).issue("proxy");
+  const tls = ["--tls-cert", cert, "--tls-key", key];
   const trusted = listen("trusted", 6003, "--insecure");
-  const [, encrypted] = await Promise.all([
+  const [encrypted] = await Promise.all([
+    spawnProxy(inside, listen("tls", 6004, ...tls)),
+    startTestProxy(inside, listen("certified", 6006, ...tls, "--tls-ca", ca)),
     startTestProxy(inside, trusted),
-    startTestProxy(inside, listen("tls", 6004, "--tls-cert", cert, "--tls-key", key)),
   ]);
-  await expect
-    .poll(() => encrypted.output, WAIT)
-    .toContain("anyone who can connect to 0.0.0.0:6004 can read and write");
+  expect(await encrypted.exited).toMatchObject({ code: 3 });
+  expect(encrypted.output).toContain(REFUSAL);
 
   expect(await askRaw(trusted, "ACL SETUSER default resetpass >secret")).toBe("+OK");
   const guarded = listen("guarded", 6005);

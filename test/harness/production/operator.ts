@@ -20,7 +20,6 @@ export interface Status {
   }[];
   readonly restorableToMs?: number;
   readonly missingForProduction?: readonly unknown[];
-  readonly openAccess?: unknown;
 }
 
 /** Returns the shell blocks below a heading. */
@@ -71,10 +70,10 @@ export class Operator extends Terminal {
   /** Waits until exactly these nodes are members, all are ready, and the status has no complaint. */
   healthy(names: readonly string[]): Promise<void> {
     return this.until("a status without complaints", async () => {
-      const { nodes, missingForProduction = [], openAccess } = await this.status();
+      const { nodes, missingForProduction = [] } = await this.status();
       const states = Object.fromEntries(nodes.map(({ name, state, problems }) => [name, { state, problems }]));
       expect(states).toEqual(Object.fromEntries(names.map((name) => [name, { state: "ready", problems: [] }])));
-      expect({ missingForProduction, openAccess }).toEqual({ missingForProduction: [], openAccess: undefined });
+      expect(missingForProduction).toEqual([]);
     });
   }
 

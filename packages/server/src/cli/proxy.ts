@@ -89,7 +89,10 @@ const ownOptions = (): Option[] => [
     "--http-password <text>",
     `password that /metrics requires (default: ${PROXY_VARIABLES.httpPassword}, which is safer)`,
   ),
-  protection("--insecure", "allow listening beyond loopback without TLS or passwords; for trusted networks only"),
+  protection(
+    "--insecure",
+    "allow listening beyond loopback without passwords or client certificates; for trusted networks only",
+  ),
   connectionOption(
     "url <url>",
     `RESP ports of one or more nodes, such as redis://db1,db2,db3 (default: ${URL_VARIABLE})`,

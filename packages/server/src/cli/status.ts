@@ -150,12 +150,9 @@ export function formatStatus(status: ClusterStatus): string {
   ].join("\n");
 }
 
-function describeProduction({ missingForProduction, openAccess }: ClusterStatus): string[] {
+function describeProduction({ missingForProduction }: ClusterStatus): string[] {
   const missing = missingForProduction.map(({ text, advice }) => `- ${text} ${advice}`);
-  return [
-    ...(missing.length === 0 ? [] : ["", "Missing for production:", ...missing]),
-    ...(openAccess === undefined ? [] : ["", `WARNING: ${openAccess.text}`, openAccess.advice]),
-  ];
+  return missing.length === 0 ? [] : ["", "Missing for production:", ...missing];
 }
 
 function adviceOnUnreachable({ ok, nodes }: ClusterStatus): string[] {

@@ -10,7 +10,6 @@ import {
   utf8Bytes,
 } from "../core/base/index.ts";
 import type { Disk, Engine, Env } from "../core/env/index.ts";
-import { hasPasswords } from "../core/execution/acl/index.ts";
 import { replyLimitsFor } from "../core/execution/admission/index.ts";
 import { commandByOpcode } from "../core/execution/commands/index.ts";
 import { indexLimitsFor } from "../core/execution/indexing/index.ts";
@@ -34,7 +33,7 @@ import { platformSecrets } from "../platform/secrets.ts";
 import { controlMemory, engineLimits, logOptions, storeLimits } from "./budget-wiring.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
 import { EventFiles, recordStart, recordStop } from "./event-log/index.ts";
-import { checkExposure, exposureWarning } from "./exposure.ts";
+import { checkExposure, reliesOnPasswords, startsWithPasswords } from "./exposure.ts";
 import { openFronts } from "./fronts.ts";
 import { BOOTSTRAPPED, checkNotOutdated, dataPaths, REMOVED } from "./identity.ts";
 import { joinOrBootstrap } from "./join.ts";
@@ -49,7 +48,8 @@ import { delayStop } from "./stop-delay.ts";
 import { controlCompression } from "./table-compression.ts";
 import { withTimeout } from "./timeout.ts";
 import { NodeTls } from "./tls.ts";
-import { ignoredUsersWarning, SavedUsers } from "./users.ts";
+import { SavedUsers } from "./users.ts";
+import { type UsersWatch, watchUsers } from "./users-watch.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
 const readModule = (file: string): Uint8Array => readFileSync(new URL(file, WASM_FOLDER));
@@ -87,8 +87,9 @@ export const startNode: StartNode = async (config) => {
     const compaction = controlCompression(parts.node, parts.config.levels, parts.store, parts.engine);
     parts.node.components.collector.tlsStatus = () => parts.tls.status();
     const setup = new SetupWatch(config, parts.node, parts.tls);
-    const node = new ComposedNode(parts, setup, cleanup);
-    const fronts = await openFronts(config, parts.node, parts.tls, parts.memory, parts.env.eventLog, compaction);
+    const exposed = { ...config, reliesOnPasswords: await reliesOnPasswords(config) };
+    const node = new ComposedNode(parts, setup, watchUsers(exposed, parts), cleanup);
+    const fronts = await openFronts(exposed, parts.node, parts.tls, parts.memory, parts.env.eventLog, compaction);
     cleanup.add("the client ports", () => fronts.close());
     parts.node.components.collector.setup = () => setup.status(fronts.access);
     return node;
@@ -100,10 +101,7 @@ export const startNode: StartNode = async (config) => {
 
 /** Checks that the node's ports are protected, and loads its certificates. */
 async function secure(config: NodeConfig, map: ClusterMap, log: Env["log"]): Promise<NodeTls> {
-  const exposure = { ...config, passwords: hasPasswords(map.users?.list ?? [], config.users) };
-  await checkExposure(exposure);
-  const warning = await exposureWarning(exposure);
-  if (warning !== undefined) log("warn", warning);
+  await checkExposure({ ...config, passwords: startsWithPasswords(map, config) });
   return NodeTls.open(config.tls ?? {}, log, { isAlone: map.nodes.size === 1 && config.seeds.length === 0 });
 }
 
@@ -361,7 +359,7 @@ class ComposedNode implements RunningNode {
   #isCheckingDisk = false;
 
   /** Starts the node's clock. `cleanup` runs when the node is closed. */
-  constructor(parts: Parts, setup: SetupWatch, cleanup: CleanupStack) {
+  constructor(parts: Parts, setup: SetupWatch, users: UsersWatch, cleanup: CleanupStack) {
     this.#parts = parts;
     this.#cleanup = cleanup;
     const { node, peers, env, scheduler } = parts;
@@ -379,6 +377,7 @@ class ComposedNode implements RunningNode {
     const timer = new LoopTimer(() => {
       clock.onTimer();
       parts.memory.tick();
+      users.poll();
       // These checks run with the ticks, so that they cause no extra wakeups in an idle process.
       if (env.monotonicMs() - checkedMs >= DISK_CHECK_MS) {
         checkedMs = env.monotonicMs();
@@ -398,8 +397,6 @@ class ComposedNode implements RunningNode {
     scheduler.request();
     this.#checkDisk();
     void setup.poll();
-    node.onMap(() => this.#checkUsers());
-    this.#checkUsers();
     cleanup.add("the clock", () => timer.stop());
   }
 
@@ -437,17 +434,6 @@ class ComposedNode implements RunningNode {
 
   get closing(): string | undefined {
     return this.#cleanup.closing;
-  }
-
-  /** Warns if the configured users differ from the cluster's. The settings provide only the initial users. */
-  #checkUsers(): void {
-    const { config, node, env } = this.#parts;
-    const { users } = node.map;
-    const text = users === undefined ? undefined : ignoredUsersWarning(config.users ?? [], users.list);
-    const { collector } = node.components;
-    const before = collector.daemonProblems[0]?.text;
-    collector.daemonProblems = text === undefined ? [] : [{ kind: "setting-ignored", unready: false, text }];
-    if (text !== undefined && text !== before) env.log("warn", text);
   }
 
   #checkDisk(): void {

@@ -1,6 +1,8 @@
 import { lookup } from "node:dns/promises";
 import { BlockList, isIP } from "node:net";
 import { SherdError } from "../core/base/index.ts";
+import { DEFAULT_USER, hasPasswords } from "../core/execution/acl/index.ts";
+import type { ClusterMap, UserInfo } from "../core/replication/cluster/index.ts";
 import type { TlsSettings } from "./tls.ts";
 
 const loopback = new BlockList();
@@ -17,15 +19,17 @@ export interface Exposure {
 }
 
 /**
- * Throws SHERD_INSECURE if the node would listen on a non-loopback address without protection. Client ports need TLS or
- * passwords. The peer port needs certificates, because a peer can read and write all data regardless of ACLs.
+ * Throws SHERD_INSECURE if the node would listen on a non-loopback address without protection. Client ports need
+ * passwords or client certificates. The peer port needs certificates, because a peer can read and write all data
+ * regardless of ACLs.
  */
 export async function checkExposure({ listenHost, tls, passwords, insecure }: Exposure): Promise<void> {
-  const clientsOpen = tls?.clients === undefined && passwords !== true;
+  const clientsOpen = !requiresCertificates(tls) && passwords !== true;
   const peersOpen = tls?.peers === undefined;
   if (insecure === true || (!clientsOpen && !peersOpen) || (await isLoopback(listenHost))) return;
   const open: string[] = [];
-  if (clientsOpen) open.push("the client ports have neither TLS nor users with passwords");
+  if (clientsOpen)
+    open.push("clients need neither a password (requirePass or aclFile) nor a certificate (tlsClientAuth: require)");
   if (peersOpen) open.push("the peer port has no TLS (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert)");
   throw new SherdError(
     "SHERD_INSECURE",
@@ -33,14 +37,25 @@ export async function checkExposure({ listenHost, tls, passwords, insecure }: Ex
   );
 }
 
+/** TLS identifies a client only if it must present a certificate. */
+const requiresCertificates = (tls: TlsSettings | undefined): boolean => tls?.clients?.clientAuth === "require";
+
+/** Whether only passwords keep other hosts out. Such a node admits no user without one, even if the cluster gets one later. */
+export const reliesOnPasswords = async ({ listenHost, tls, insecure }: Exposure): Promise<boolean> =>
+  insecure !== true && !requiresCertificates(tls) && !(await isLoopback(listenHost));
+
 /**
- * Returns a warning if other hosts can use the client ports without authenticating. `checkExposure` accepts TLS alone,
- * but TLS identifies a client only if it must present a certificate.
+ * Whether a node that starts from `map` counts as having passwords. Of the stored users, only the default user counts,
+ * so that one ACL SETUSER cannot keep every node from restarting. The node locks the others if they lack a password.
  */
-export async function exposureWarning({ listenHost, tls, passwords, insecure }: Exposure): Promise<string | undefined> {
-  const isProtected = passwords === true || tls?.clients?.clientAuth === "require";
-  if (insecure === true || isProtected || (await isLoopback(listenHost))) return undefined;
-  return `anyone who can connect to ${listenHost} can read and write all data, because clients need neither a password nor a certificate; set requirePass or aclFile, or set tlsCa with tlsClientAuth: require`;
+export function startsWithPasswords(
+  { users, nodes }: ClusterMap,
+  { users: configured, tls }: { readonly users?: readonly UserInfo[]; readonly tls?: TlsSettings },
+): boolean {
+  // A node that joins has yet to learn the cluster's users.
+  if (users === undefined) return nodes.size === 0 && tls?.clients !== undefined;
+  const list = users.version === 0 ? users.list : users.list.filter(({ name }) => name === DEFAULT_USER);
+  return hasPasswords(list, configured);
 }
 
 /** Returns whether all addresses of `host` are loopback addresses. Returns false if the name does not resolve. */

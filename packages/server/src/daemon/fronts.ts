@@ -85,7 +85,7 @@ const configuredServerInfo = (config: NodeConfig) => ({
 
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
 export async function openFronts(
-  config: NodeConfig,
+  config: NodeConfig & { readonly reliesOnPasswords: boolean },
   node: Node,
   tls: NodeTls,
   budgetUse: BudgetUse,
@@ -106,6 +106,7 @@ export async function openFronts(
   const events = new EventCollector(node, node.components.queries, eventLog);
   const connections: Connections = new Connections(node, {
     ...configuredServerInfo(config),
+    reliesOnPasswords: config.reliesOnPasswords,
     clientsMax,
     transfers,
     controlFullCompaction,

@@ -28,6 +28,10 @@ test("a node that gets its password after users were stored serves no client wit
   await node.ready;
   const owner = { password: "late" };
   const problems = () => node.status().problems.filter(({ kind }) => kind === "setting-ignored");
+  // The new setting is an edit, so the cluster has stored it. Only the permissions still differ.
+  expect(problems()).toMatchObject([{ text: expect.stringContaining("is ignored for default") }]);
+  await expect(call({}, "GET", "k")).rejects.toThrow("NOAUTH");
+  await call(owner, "ACL", "SETUSER", "default", "nopass");
   async function expectProtected(): Promise<void> {
     await expect(call({}, "GET", "k")).rejects.toThrow("NOAUTH");
     await expect(call({ password: "wrong" }, "GET", "k")).rejects.toThrow("WRONGPASS");

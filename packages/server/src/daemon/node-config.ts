@@ -107,8 +107,9 @@ export interface NodeConfig extends GivenSettings {
   readonly joinState?: JoinState | undefined;
   readonly logger: Logger;
   readonly budget: MemoryBudget;
-  /** The initial users. They apply until the cluster map has users, and are proposed as the map's first users. */
+  /** The users of the settings. They become the map's first users, and later only their edits count. */
   readonly users?: readonly UserInfo[];
+  readonly hasAclFile?: boolean;
   /** Writes the error to the diagnostic log and to stderr, and exits the process before any other code runs. */
   readonly fatal: (error: Error) => never;
   /** Closes the node and starts it again within this process, as the recovery from a lost quorum requires. */

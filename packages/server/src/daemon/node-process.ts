@@ -177,7 +177,7 @@ async function run(
     seeds: seedsOf(file, options),
     joinState: directory.isNew ? joinState(directory, file, options, lifecycle) : undefined,
     logger: log.logger,
-    ...(users !== undefined && { users }),
+    ...(users !== undefined && { users, hasAclFile: userSettings?.aclFile !== undefined }),
     fatal: lifecycle.fatal,
     restart: () =>
       lifecycle.restart(() => serve(configForRestart(config, directory), startNode, lifecycle, Date.now())),

@@ -24,9 +24,9 @@ function watch(hosts: readonly string[], given: Partial<NodeConfig> = {}, areUse
 }
 
 test.each([
-  { hosts: ["localhost", "127.0.0.2"], listenHost: "localhost", isOnLoopback: true, isOpen: false },
-  { hosts: ["localhost"], listenHost: "0.0.0.0", isOnLoopback: true, isOpen: true },
-  { hosts: ["localhost", "10.0.0.2"], listenHost: "::", isOnLoopback: false, isOpen: true },
+  { hosts: ["localhost", "127.0.0.2"], listenHost: "localhost", isOnLoopback: true },
+  { hosts: ["localhost"], listenHost: "0.0.0.0", isOnLoopback: true },
+  { hosts: ["localhost", "10.0.0.2"], listenHost: "::", isOnLoopback: false },
 ])("a node among $hosts that listens on $listenHost", async ({ hosts, listenHost, ...expected }) => {
   expect(await watch(hosts, { listenHost })()).toMatchObject(expected);
 });

@@ -14,7 +14,6 @@ export class SetupWatch {
   readonly #node: Pick<NodeApi, "map">;
   readonly #tls: Pick<NodeTls, "clients">;
   readonly #path: string | undefined;
-  #listensOnLoopback: boolean | undefined;
   #resolved: { readonly hosts: string; readonly areLoopback: boolean } | undefined;
   #file: { readonly signature?: string; readonly state: SetupStatus["clusterFile"] } | undefined;
   #isPolling = false;
@@ -30,7 +29,6 @@ export class SetupWatch {
   async poll(): Promise<void> {
     if (this.#isPolling) return;
     this.#isPolling = true;
-    this.#listensOnLoopback ??= await isLoopback(this.#config.listenHost);
     await this.#resolveHosts();
     const path = this.#path;
     if (path !== undefined && this.#resolved?.areLoopback === false) await this.#readFile(path);
@@ -44,9 +42,8 @@ export class SetupWatch {
     const kinds = [...users.values()]
       .filter(needsNoPassword)
       .map(({ name }) => (name === DEFAULT_USER ? "default" : "other"));
-    const isExposed = this.#listensOnLoopback === false && clients?.clientAuth !== "require";
     return {
-      isOpen: isExposed && kinds.length > 0 && this.#config.insecure !== true,
+      isOpen: false,
       isOnLoopback: this.#resolved?.areLoopback,
       withoutPassword: [...new Set(kinds)],
       ownSettings: (["respPortMode", "closeWhenCutOff"] as const).filter((name) => this.#config[name] !== undefined),

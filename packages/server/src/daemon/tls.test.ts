@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { TestAuthority } from "../platform/tls/testing/authority.ts";
-import { checkExposure, exposureWarning } from "./exposure.ts";
+import { checkExposure } from "./exposure.ts";
 import { NodeTls, tlsSettings } from "./tls.ts";
 
 const PAIR = { tlsCert: "c.pem", tlsKey: "c.key" };
@@ -105,27 +105,18 @@ test.each(["127.0.0.1", "127.9.9.9", "::1", "localhost"])("on %s nothing is aske
   await checkExposure({ listenHost });
 });
 
-test("TLS without client certificates or passwords causes a warning", async () => {
-  const tls = { ...both, clients: { files, clientAuth: "optional" as const } };
-  expect(await exposureWarning({ listenHost: "10.0.0.1", tls })).toMatch(/anyone who can connect to 10.0.0.1/);
-  for (const change of [{ tls: both }, { passwords: true }, { insecure: true }, { listenHost: "127.0.0.1" }])
-    expect(await exposureWarning({ listenHost: "10.0.0.1", tls, ...change })).toBeUndefined();
-});
-
 test.each(["0.0.0.0", "::", "10.0.0.1", "2001:db8::1", "::ffff:10.0.0.1", "no..host"])(
   "on %s a node without TLS and passwords starts only with --insecure",
   async (listenHost) => {
     const refused = (detail: RegExp): unknown =>
       expect.objectContaining({ code: "SHERD_INSECURE", detail: expect.stringMatching(detail) });
-    await expect(checkExposure({ listenHost })).rejects.toEqual(refused(/neither TLS nor users.*peer port has no TLS/));
+    await expect(checkExposure({ listenHost })).rejects.toEqual(refused(/neither a password.*peer port has no TLS/));
     await expect(checkExposure({ listenHost, passwords: true })).rejects.toEqual(
       refused(/but the peer port has no TLS/),
     );
     const clientsOnly = { clients: both.clients, peers: undefined };
     await expect(checkExposure({ listenHost, tls: clientsOnly })).rejects.toEqual(refused(/but the peer port/));
-    await expect(checkExposure({ listenHost, tls: { peers: files } })).rejects.toEqual(
-      refused(/neither TLS nor users/),
-    );
+    await expect(checkExposure({ listenHost, tls: { peers: files } })).rejects.toEqual(refused(/neither a password/));
     await checkExposure({ listenHost, tls: both });
     await checkExposure({ listenHost, tls: { peers: files }, passwords: true });
     await checkExposure({ listenHost, insecure: true });

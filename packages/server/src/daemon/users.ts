@@ -12,7 +12,7 @@ import { type ClusterMap, isUserList, type UserInfo, type UserList } from "../co
 import { platformSecrets } from "../platform/secrets.ts";
 import { readAclFile } from "./acl-file.ts";
 
-/** The settings that define the initial users, which apply until the cluster has stored users. */
+/** The settings that define users. */
 export interface UserSettings {
   /** The path of a Redis ACL file. */
   readonly aclFile?: string | undefined;
@@ -58,8 +58,15 @@ export function ignoredUsers(given: readonly UserInfo[], inForce: readonly UserI
       !wanted.passwords.every((one) => passwords.includes(one))
     );
   };
-  return given.filter(differs).map(({ name }) => utf8(latin1Bytes(name)));
+  return given.filter(differs).map(({ name }) => name);
 }
+
+/** The maximum number of users that a message names. */
+const NAMED_MAX = 10;
+
+export const namesText = (names: readonly string[]): string =>
+  utf8(latin1Bytes(names.slice(0, NAMED_MAX).join(", "))) +
+  (names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "");
 
 /** Says how the configured users differ from the cluster's, and what to do. Returns undefined if they do not differ. */
 export function ignoredUsersWarning(given: readonly UserInfo[], inForce: readonly UserInfo[]): string | undefined {
@@ -69,7 +76,7 @@ export function ignoredUsersWarning(given: readonly UserInfo[], inForce: readonl
     return "only the nodes with requirePass or aclFile refuse clients without a password, because the cluster's default user has none. Give it one with `ACL SETUSER default >PASSWORD` or `sherd acl load`";
   const names = ignoredUsers(given, inForce);
   if (names.length === 0) return undefined;
-  return `requirePass or aclFile is ignored for ${names.join(", ")}, because the cluster has stored users. Change them with ACL SETUSER or \`sherd acl load\`, or remove the setting`;
+  return `requirePass or aclFile is ignored for ${namesText(names)}, because the cluster has stored other values. Give the setting those values, or remove it. To change the cluster's, use ACL SETUSER or \`sherd acl load\``;
 }
 
 const withoutPasswords = (rules: string): string =>

@@ -87,10 +87,5 @@ test.each(casesOf("present"))("%s is not missing with %s", (_, __, change) => {
 });
 
 test.each([1, 3])("a complete cluster lacks nothing if %i of its nodes report their setup", (upgradedNodes) => {
-  expect(summaryOf({}, upgradedNodes)).toMatchObject({ missingForProduction: [], openAccess: undefined });
-});
-
-test("an open node is reported even if the cluster advertises loopback addresses", () => {
-  const status = summaryOf({ all: { isOnLoopback: true }, second: { isOpen: true, withoutPassword: ["other"] } });
-  expect(status).toMatchObject({ ok: true, openAccess: { nodes: ["node-2"] } });
+  expect(summaryOf({}, upgradedNodes)).toMatchObject({ missingForProduction: [] });
 });

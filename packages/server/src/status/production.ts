@@ -1,4 +1,4 @@
-/** Tells from the nodes' reports whether a cluster is open to other hosts, and what it lacks for production. */
+/** Tells from the nodes' reports what a cluster lacks for production. */
 import type { NodeId } from "../core/base/index.ts";
 import type { NodeStatus, SetupStatus } from "../core/node/index.ts";
 import type { ClusterMap } from "../core/replication/cluster/index.ts";
@@ -24,8 +24,6 @@ export const MISSING_KINDS = ["password", "backup", "begun", "certificate"] as c
 export type MissingKind = (typeof MISSING_KINDS)[number];
 
 export interface ProductionSummary {
-  /** Set if other hosts can log in with neither a password nor a certificate, unless that was declared as intended. */
-  readonly openAccess?: SetupNote | undefined;
   /** It is empty for a cluster on loopback. What no node reports is not listed. */
   readonly missingForProduction: readonly (SetupNote & { readonly kind: MissingKind })[];
 }
@@ -54,22 +52,10 @@ export function summarizeProduction(map: ClusterMap, replies: ReadonlyMap<NodeId
   const evidence = { nodes, reports: [...replies.values()] };
   const kinds = nodes.some(({ isOnLoopback }) => isOnLoopback === false) ? MISSING_KINDS : [];
   return {
-    openAccess: openAccessOf(nodes.filter(({ isOpen }) => isOpen)),
     missingForProduction: kinds.flatMap((kind) => {
       const note = CHECKS[kind](evidence);
       return note === undefined ? [] : [{ kind, ...note }];
     }),
-  };
-}
-
-function openAccessOf(open: readonly NodeSetup[]): SetupNote | undefined {
-  if (open.length === 0) return undefined;
-  const nodes = namesOf(open);
-  const { who, advice } = passwordRemedy(open);
-  return {
-    text: `The cluster is open to other hosts: anyone who reaches ${listed(nodes)} can log in as ${who} without a password or a certificate.`,
-    advice: `${advice} Until then, block the client ports in a firewall.`,
-    nodes,
   };
 }
 

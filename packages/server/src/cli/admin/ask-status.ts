@@ -92,7 +92,6 @@ const replySchema = z.looseObject({
   restorableToMs: integer.optional(),
   setup: z
     .looseObject({
-      isOpen: z.boolean(),
       withoutPassword: z.array(z.string()),
       ownSettings: z.array(z.string()),
       backupAgeMs: z.number().optional(),

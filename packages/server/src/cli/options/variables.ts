@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
-import { checkVariables } from "../../daemon/settings/variables.ts";
+import { checkVariables } from "../../daemon/settings/check-variables.ts";
 
 /** A command with one of these options takes its target or its credentials from variables. */
 const READS_VARIABLES: ReadonlySet<string> = new Set(["--url", "--from", "--machines", "--password"]);

@@ -93,7 +93,7 @@ export const errorCatalogue = {
   SHERD_TLS_HANDSHAKE:
     "The TLS handshake failed. Check that both sides use TLS, and check their certificates (docs/run/access-control.md).",
   SHERD_INSECURE:
-    "Any client that can reach this address could read and change all data. Configure TLS certificates or, for client ports, users with passwords (docs/run/access-control.md). If the network is trusted, pass --insecure.",
+    "Any client that can reach this address could read and change all data. Give the nodes TLS certificates, and require a password or a certificate from clients (docs/run/access-control.md). If the network is trusted, pass --insecure.",
   SHERD_CLUSTER_FILE: "The cluster file cannot be used. Correct it and try again.",
   // --- The command line
   SHERD_UNREACHABLE:

@@ -74,8 +74,6 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
 /** Returns what is wrong with the cluster or in progress in it, most severe first. */
 export function findingsOf(status: ClusterStatus): Finding[] {
   const findings = [...quorumFindings(status), ...nodeFindings(status), ...mismatchFindings(status)];
-  if (status.openAccess !== undefined)
-    findings.push({ severity: "warning", text: status.openAccess.text, advice: status.openAccess.advice });
   for (const { warning } of status.survival)
     if (warning !== undefined) findings.push({ severity: "warning", ...warning });
   for (const warning of status.network.warnings) findings.push({ severity: "warning", ...warning });

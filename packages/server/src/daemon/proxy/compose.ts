@@ -151,7 +151,7 @@ export class RunningProxy {
   }
 
   get #reliesOnPasswords(): boolean {
-    return this.#config.exposedAt !== undefined && this.#config.tls === undefined;
+    return this.#config.exposedAt !== undefined;
   }
 
   #siteOf({ seeds, credentials, tls, pinnedCertificate }: SiteConfig): ProxySite {
@@ -215,14 +215,10 @@ export class RunningProxy {
     this.#isPasswordNeedKnown = true;
     if (exposedAt === undefined || needsPassword) return this.#passwordsChecked.resolve();
     const where = addressText(exposedAt);
-    if (!this.#reliesOnPasswords) {
-      const message = `anyone who can connect to ${where} can read and write all data, because clients need neither a password nor a certificate; give the cluster's default user a password, or set --tls-ca`;
-      return this.#log("warn", message);
-    }
-    const detail = `The proxy would listen on ${where}, which other hosts can reach, but it has no TLS, and the cluster needs no password.`;
+    const detail = `The proxy would listen on ${where}, which other hosts can reach, but its clients need neither a password nor a certificate.`;
     const refusal = new SherdError("SHERD_INSECURE", detail, {
       advice:
-        "Listen on 127.0.0.1 or a Unix socket, set --tls-cert and --tls-key, or give the cluster's default user a password (docs/run/proxy.md). If the network is trusted, pass --insecure.",
+        "Listen on 127.0.0.1 or a Unix socket, require client certificates with --tls-ca, or give the cluster's default user a password (docs/run/proxy.md). If the network is trusted, pass --insecure.",
     });
     this.#passwordsChecked.reject(refusal);
     this.#ready.reject(refusal);

@@ -98,7 +98,8 @@ test.each([
   [{ httpListen: "1" }, "anyone"],
   [{ httpListen: "0.0.0.0:1" }, "nobody"],
   [{ httpListen: "0.0.0.0:1", insecure: true }, "anyone"],
-  [{ httpListen: "0.0.0.0:1", tlsCert: "a.pem", tlsKey: "a.key" }, "anyone"],
+  [{ httpListen: "0.0.0.0:1", tlsCert: "a.pem", tlsKey: "a.key" }, "nobody"],
+  [{ httpListen: "0.0.0.0:1", tlsCert: "a.pem", tlsKey: "a.key", tlsCa: "ca.pem" }, "anyone"],
   [{ httpListen: "1", httpPassword: "p", insecure: true }, { password: "p" }],
 ])("with %j, the details are for %j", async (given, details) => {
   expect((await configOf(given)).http?.details).toEqual(details);

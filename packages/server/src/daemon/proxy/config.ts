@@ -29,8 +29,8 @@ export interface ProxyConfig {
   readonly tls: TlsSettings["clients"];
   readonly http: (TcpAddress & { readonly details: DetailsAccess }) | undefined;
   /**
-   * Set if other hosts can connect without a certificate, and the operator has not declared the network trusted. Without
-   * TLS, the proxy then relies on the cluster's passwords.
+   * Set if other hosts can connect without a certificate, and the operator has not declared the network trusted. The
+   * proxy then relies on the cluster's passwords.
    */
   readonly exposedAt: TcpAddress | undefined;
   readonly clientsMax: number;
@@ -88,7 +88,7 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
     inherited,
     socketMode: settings.socketMode ?? SOCKET_MODE_DEFAULT,
     tls,
-    http: await httpOf(settings, tls !== undefined, label),
+    http: await httpOf(settings, isProtected, label),
     exposedAt: isProtected ? undefined : await firstBeyondLoopback(ports),
     ...clientLimits(settings.maxClients, openFilesMax() ?? AMPLE_OPEN_FILES, context.warn),
     bufferBytesMax: bufferMib === undefined ? PROXY_LIMITS.bufferBytesMax : bufferMib * MIB,
@@ -187,13 +187,12 @@ async function firstBeyondLoopback(ports: readonly TcpAddress[]): Promise<TcpAdd
   return undefined;
 }
 
-async function httpOf(settings: ProxySettings, hasTls: boolean, label: Label): Promise<ProxyConfig["http"]> {
-  const { httpListen, httpPassword, insecure } = settings;
+async function httpOf(settings: ProxySettings, isProtected: boolean, label: Label): Promise<ProxyConfig["http"]> {
+  const { httpListen, httpPassword } = settings;
   if (httpListen === undefined) return undefined;
   const address = parseTcpAddress(httpListen, label("httpListen"));
   if (httpPassword !== undefined) return { ...address, details: { password: httpPassword } };
-  const isProtected = hasTls || insecure === true || (await isLoopback(address.host));
-  return { ...address, details: isProtected ? "anyone" : "nobody" };
+  return { ...address, details: isProtected || (await isLoopback(address.host)) ? "anyone" : "nobody" };
 }
 
 /** Each client takes two descriptors: its own socket, and its connection to a node. */

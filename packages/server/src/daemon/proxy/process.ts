@@ -7,7 +7,7 @@ import { exitCodeOf } from "../exit-code.ts";
 import { HEARTBEAT_MS } from "../limits.ts";
 import type { LogFormat } from "../node-log.ts";
 import type { NodeMessage } from "../node-process.ts";
-import { checkVariables } from "../settings/variables.ts";
+import { checkVariables } from "../settings/check-variables.ts";
 import { printError, textOf } from "../stderr.ts";
 import { onStopSignals, terminalSignals } from "../stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED } from "../supervision.ts";

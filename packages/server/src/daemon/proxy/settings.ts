@@ -34,7 +34,7 @@ export interface ProxySettings {
   readonly tlsCa?: string;
   /** Whether clients must present a certificate. The default is `require` if `tlsCa` is set. */
   readonly tlsClientAuth?: "no" | "optional" | "require";
-  /** Allows listening beyond loopback without TLS or passwords. */
+  /** Allows listening beyond loopback without passwords or client certificates. */
   readonly insecure?: boolean;
   readonly maxClients?: number;
   /** The limit on the commands and replies that the proxy holds for all clients together. */

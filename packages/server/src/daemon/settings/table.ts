@@ -382,14 +382,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   aclFile: {
     type: "path",
     group: "Security",
-    help: "initial users, as a Redis ACL file; ignored once the cluster has stored users",
+    help: "users, as a Redis ACL file; an edit changes the users of the whole cluster when a node restarts",
     commands: NODES_AND_SUPERVISORS,
     defaultText: "the default user, with all permissions",
   },
   requirePass: {
     type: "text",
     group: "Security",
-    help: "initial password of the default user; prefer the environment or a file, because all users of a host can see flags",
+    help: "password of the default user; an edit changes it for the whole cluster when a node restarts; prefer the environment or a file, because all users of a host can see flags",
     commands: NODES_AND_SUPERVISORS,
     defaultText: "none",
     secret: true,
@@ -404,7 +404,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   insecure: {
     type: "boolean",
     group: "Security",
-    help: "allow listening on non-loopback addresses without TLS or passwords; for trusted networks only",
+    help: "allow listening on non-loopback addresses without TLS between nodes, or without passwords or client certificates; for trusted networks only",
     commands: NODES_AND_SUPERVISORS,
     default: false,
   },

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { loadProgram } from "../../cli/program.ts";
+import { checkVariables } from "./check-variables.ts";
 import { type CommandName, resolveSettings, SETTINGS, settingNames, variableName } from "./index.ts";
-import { checkVariables, type Environment, OTHER_VARIABLES } from "./variables.ts";
+import { type Environment, OTHER_VARIABLES } from "./variables.ts";
 
 const COMMANDS: readonly CommandName[] = ["node", "start", "machine"];
 const valuesOf = (command: CommandName, environment: Environment) =>

@@ -61,12 +61,3 @@ export const invalid = (problems: readonly string[]): SherdError =>
     "SHERD_CONFIG_INVALID",
     problems.length === 1 ? sentence(problems[0] as string) : `\n  ${problems.join("\n  ")}\n`,
   );
-
-/** Throws SHERD_CONFIG_INVALID for unknown variables. It is for commands that do not call `resolveSettings`. */
-export async function checkVariables(environment: Environment): Promise<void> {
-  if (possibleSettings(environment).length === 0) return;
-  // The table of settings loads libraries.
-  const { unknownVariables } = await import("./unknown-variables.ts");
-  const problems = unknownVariables(environment);
-  if (problems.length > 0) throw invalid(problems);
-}

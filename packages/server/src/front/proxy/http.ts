@@ -17,7 +17,7 @@ export interface ProxyHttpOptions extends ListenOptions {
 
 const TEXT = "text/plain";
 const UNPROTECTED =
-  "other hosts can reach this port, so this path needs protection: start the proxy with SHERD_HTTP_PASSWORD, TLS or --insecure\n";
+  "other hosts can reach this port, so this path needs protection: start the proxy with SHERD_HTTP_PASSWORD, --tls-ca or --insecure\n";
 
 /** Serves `/healthz`, `/readyz` and `/metrics`. Rejects with the same errors as `listen`. */
 export async function startProxyHttp(options: ProxyHttpOptions): Promise<Front> {

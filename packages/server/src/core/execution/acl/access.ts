@@ -3,7 +3,7 @@ import { AccessLog } from "./access-log.ts";
 import { FailedLogins } from "./failed-logins.ts";
 import { PASSWORD_BYTES_MAX } from "./rules.ts";
 import { constantTimeEqual, type Secrets } from "./secrets.ts";
-import { DEFAULT_USER, DEFAULT_USER_RULES, enforcedUser, type StoredUser, type User } from "./user.ts";
+import { DEFAULT_USER, DEFAULT_USER_RULES, enforcedUser, needsNoPassword, type StoredUser, type User } from "./user.ts";
 
 const DEFAULT: StoredUser = { name: DEFAULT_USER, rules: DEFAULT_USER_RULES };
 
@@ -19,17 +19,22 @@ export class Access {
   readonly failedLogins: FailedLogins = new FailedLogins(this.log, (name) => this.#users.has(name));
   readonly #secrets: Secrets;
   readonly #configured: readonly StoredUser[];
+  readonly #reliesOnPasswords: boolean;
   #stored: readonly StoredUser[] | undefined;
   #users: ReadonlyMap<string, User>;
   #areUsersLoaded = false;
   #gaveUp = false;
   #waiting: (() => void)[] = [];
 
-  /** `configured` has the users of the node's settings. If they keep anonymous clients out, no list admits those. */
-  constructor(secrets: Secrets, configured: readonly StoredUser[] = []) {
+  /**
+   * `configured` has the users of the node's settings. If they keep anonymous clients out, no list admits those. With
+   * `reliesOnPasswords`, nobody can log in as a user without a password, much as in Redis' protected mode.
+   */
+  constructor(secrets: Secrets, configured: readonly StoredUser[] = [], reliesOnPasswords = false) {
     this.#secrets = secrets;
     this.#configured = configured;
-    this.#users = new Map([[DEFAULT_USER, enforcedUser(DEFAULT, configured)]]);
+    this.#reliesOnPasswords = reliesOnPasswords;
+    this.#users = new Map([[DEFAULT_USER, this.#enforced(DEFAULT)]]);
   }
 
   get secrets(): Secrets {
@@ -63,7 +68,13 @@ export class Access {
 
   #parseIfChanged(stored: StoredUser): User {
     const known = this.#users.get(stored.name);
-    return known?.rules === stored.rules ? known : enforcedUser(stored, this.#configured);
+    return known?.rules === stored.rules ? known : this.#enforced(stored);
+  }
+
+  /** A locked user stays enabled, so the connection that has removed a password can still set one. */
+  #enforced(stored: StoredUser): User {
+    const user = enforcedUser(stored, this.#configured);
+    return this.#reliesOnPasswords && needsNoPassword(user) ? { ...user, nopass: false } : user;
   }
 
   /**

@@ -24,6 +24,7 @@ export {
   DEFAULT_USER,
   DEFAULT_USER_RULES,
   describeUser,
+  enforcedUser,
   hasPasswords,
   needsNoPassword,
   parseUser,

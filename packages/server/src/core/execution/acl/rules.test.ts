@@ -181,6 +181,22 @@ test("hasPasswords is true only if no command can run without a password", () =>
   expect(hasPasswords(users(["default", "on nopass -@all"]))).toBe(true);
 });
 
+test("a node that relies on passwords admits no user who lacks one, but keeps that user's connections", () => {
+  const access = new Access(testSecrets, [], true);
+  const enter = (name: string) => access.authenticate(utf8Bytes(name), utf8Bytes("pw"));
+  const update = (rules: string) =>
+    access.update(
+      ["default", "alice"].map((name) => ({ name, rules: rulesOf(rules) })),
+      true,
+    );
+  expect(access.lastKnownAnonymousUser).toBeUndefined();
+  update("on >pw +@all ~*");
+  const connected = enter("default") as NonNullable<ReturnType<typeof enter>>;
+  update("on nopass +@all ~*");
+  expect([access.anonymousUser, enter("default"), enter("alice")]).toEqual([undefined, undefined, undefined]);
+  expect(access.latestVersionOf(connected)).toMatchObject({ name: "default" });
+});
+
 test("a client is authenticated as its user", () => {
   const access = new Access(testSecrets);
   expect(access.update(undefined, true)).toBe(true);

@@ -336,6 +336,8 @@ export interface Problem {
     | "network-unstable"
     | "network-slow"
     | "network-partial"
+    | "user-locked"
+    | "setting-pending"
     | "setting-ignored";
   /** True if the node is not ready while the problem lasts. */
   readonly unready: boolean;

@@ -3,8 +3,8 @@
  * of these fields are public.
  */
 export interface SetupStatus {
-  /** Other hosts can log in with neither a password nor a certificate, and the setting `insecure` is off. */
-  readonly isOpen: boolean;
+  /** Only nodes of 0.10.0 and older can be open by accident. Their command line requires this field. */
+  readonly isOpen: false;
   /** All nodes' advertised hosts resolve to loopback addresses on this node. Undefined until they have been resolved. */
   readonly isOnLoopback?: boolean | undefined;
   /** The kinds of users that can run commands without a password. */

@@ -55,6 +55,8 @@ export interface ServerInfo {
   readonly secrets: Secrets;
   /** The users that `requirePass` and `aclFile` define. */
   readonly configuredUsers?: readonly StoredUser[] | undefined;
+  /** True if only passwords keep other hosts out, so that nobody may log in as a user without one. */
+  readonly reliesOnPasswords?: boolean;
   /** The node's data directory. */
   readonly directory: string;
   readonly debugCommand: DebugCommand;

@@ -115,7 +115,7 @@ export class SharedState {
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
     node.onTick(() => this.input.tick());
-    this.access = new Access(serverInfo.secrets, serverInfo.configuredUsers);
+    this.access = new Access(serverInfo.secrets, serverInfo.configuredUsers, serverInfo.reliesOnPasswords);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
     this.settings.start(serverInfo.parameters ?? []);
     const clockMs = (): number => serverInfo.uptimeMs();
