@@ -35,7 +35,10 @@ test("a repaired source causes a new base and a doubtful span, and the archiver 
   expect(newest).toContain('"value":"25"');
   expect(newest).not.toContain("wrong values");
   const doubt = /the times from \S+ to \S+ may have wrong values, because shard 1 .* node-1/;
-  expect(await archive.restore("--at", earlier, "--output", "-")).toMatch(doubt);
+  const refused = await archive.run("restore", "--at", earlier, "--output", "-");
+  expect(refused).toEqual({ code: 2, output: expect.stringMatching(doubt) });
+  expect(refused.output).not.toContain("balance");
+  expect(await archive.restore("--at", earlier, "--output", "-", "--allow-doubtful")).toMatch(doubt);
   expect(await archive.restore("--list")).toMatch(doubt);
 
   await waitUntilHealthy(cluster);

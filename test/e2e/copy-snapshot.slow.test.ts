@@ -1,4 +1,4 @@
-import { type RespConnection, RespError } from "@sherd/client";
+import type { RespConnection } from "@sherd/client";
 import { freePorts, sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { CHECKPOINT_PREFIX } from "../../packages/server/src/core/archive/index.ts";
@@ -37,7 +37,7 @@ function copyHere(changes: Partial<CopyJob> = {}) {
     to: { ...address, database: 2 },
     retry: { timeoutMs: 60_000, notify() {} },
     existing: "compare",
-    snapshot: "if-possible",
+    snapshot: "from-sherd",
     monitor: { notify() {}, warn() {}, startProgress: () => ({ update() {}, stop() {} }) },
     ...changes,
   });
@@ -70,12 +70,9 @@ test("a copy has each concurrent cross-shard transfer entirely or not at all", a
   expect(report).toMatchObject({ problems: [], written: { stored: 3_061 } });
 });
 
-test.for([
-  ["between the replies of one slot", 3_500, 1],
-  ["between the large values of one reply", 40, 300_000],
-] as const)("if the snapshot is lost %s, each remaining key is scanned once", async ([, count, bytes]) => {
-  const keys = names("{tag}", count);
-  await Promise.all(keys.map((key) => ask(source, `SET ${key} ${"x".repeat(bytes)}`)));
+test("a copy fails if its snapshot is lost, and the target gets no key of a later moment", async () => {
+  const keys = names("{tag}", 3_500);
+  await setAll(keys, "old");
   const read = vi.spyOn(ClusterSnapshot.prototype, "read");
   const lose = async (): Promise<void> => {
     await (read.mock.contexts[0] as ClusterSnapshot).close();
@@ -83,25 +80,8 @@ test.for([
   };
   let lost: Promise<void> | undefined;
   beforeEachWrite(() => (lost ??= lose()));
-  const report = await copyHere();
-  expect(report.note).toMatch(/^not a snapshot.*No reachable replica/);
-  expect(report).toMatchObject({ problems: [], selected: count, origin: { snapshotAtMs: undefined } });
-  expect(await ask(target, "DBSIZE")).toBe(count);
-});
-
-test("a cluster whose snapshot times out is scanned", async () => {
-  await ask(source, "SET key value");
-  const retry = { timeoutMs: 60_000, notify() {} };
-  vi.spyOn(ClusterSnapshot, "open").mockImplementation((store) => {
-    retry.timeoutMs = 0;
-    const unavailable = () => Promise.reject(new RespError("CLUSTERDOWN the coordinator has no leader"));
-    return store.retry(unavailable).finally(() => {
-      retry.timeoutMs = 60_000;
-    });
-  });
-  const report = await copyHere({ retry });
-  expect(report.note).toContain("was unavailable");
-  expect(await ask(target, "GET key")).toBe("value");
+  await expect(copyHere()).rejects.toThrow(/No reachable replica.*only a part.*--no-snapshot/);
+  expect(await ask(target, `MGET ${keys.join(" ")}`)).not.toContain("new");
 });
 
 test("a failure of the target is not taken for one of the snapshot", async () => {
@@ -110,7 +90,7 @@ test("a failure of the target is not taken for one of the snapshot", async () =>
   await expect(copyHere()).rejects.toThrow("It is full.");
 });
 
-test("a user who may not take snapshots still copies, and no copy has the checkpoint of a migration", async () => {
+test("a user who may not take snapshots copies only on request, and no copy has the checkpoint of a migration", async () => {
   await ask(source, `MSET key value ${CHECKPOINT_PREFIX}0 {"held":"suspended"}`);
   await ask(source, "ACL SETUSER reader on >secret ~* +@all -sherd.snapshot");
   const [closed] = await freePorts(1);
@@ -118,9 +98,9 @@ test("a user who may not take snapshots still copies, and no copy has the checkp
   const run = (user: string, ...options: string[]) =>
     sherd("copy", "--from", `sherd://${user}${nodes}/1`, "--to", `sherd://${nodes}/2`, "--replace", ...options);
   const result = (code: number, text: RegExp) => ({ code, output: expect.stringMatching(text) as string });
-  expect(await run("reader:secret@", "--require-snapshot")).toEqual(result(2, /cannot provide a snapshot: NOPERM/));
-  expect(await run("reader:secret@")).toEqual(result(0, /copied 1 key.*not a snapshot.*NOPERM/s));
-  expect(await run("", "--no-snapshot")).toEqual(result(0, /copied 1 key.*not a snapshot.*--no-snapshot/s));
+  expect(await run("reader:secret@")).toEqual(result(2, /cannot provide a snapshot: NOPERM.*--no-snapshot/));
+  expect(await ask(target, "DBSIZE")).toBe(0);
+  expect(await run("reader:secret@", "--no-snapshot")).toEqual(result(0, /copied 1 key.*not a snapshot/s));
   expect(await run("")).toEqual(result(0, /copied 1 key.*\na snapshot of/s));
   expect(await ask(target, "KEYS *")).toEqual(["key"]);
 });

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespConnection, type RespPush } from "@sherd/client";
-import { sherd } from "@sherd/testkit";
+import { SherdProcess, sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { smallValue } from "../../packages/server/src/core/execution/commands/index.ts";
 import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
@@ -70,7 +70,7 @@ test("a snapshot has every type as commands have shown it, whatever is written a
   const store = await Store.open({ host: "127.0.0.1", port }, { timeoutMs: 60_000, notify: () => undefined });
   onTestFinished(() => store.destroy());
   const scanned = await contentsOf((sink) => readStore(store, sink));
-  const source = await openSource(store, { requiresSnapshot: "always" });
+  const source = await openSource(store);
   expect(await node.call(["FLUSHALL"])).toBe("OK");
   expect(await node.call(["SET", "later", "value"])).toBe("OK");
   expect(scanned).toHaveLength(21);
@@ -198,6 +198,26 @@ test("a backup after FLUSHALL keeps the good one and says so, unless that is ove
   const { code, output } = await sherd(...command);
   expect([code, output]).toEqual([0, expect.stringMatching(/keys has fallen from 2 in sherd-\S+ to 0/)]);
   expect((await sherd(...command, "--allow-shrink")).output.match(/^removed /gm)).toHaveLength(2);
+});
+
+test("no other account can read a file with values, even if a shell has created it", async () => {
+  await node.call(["SET", "session", "token"]);
+  const directory = newDirectory();
+  const at = ["--port", `${port}`];
+  const shell = ["sh", "-c", 'cd "$0" && umask 0 && exec "$@" > output', directory];
+  const commands = [
+    ["export", "keys.jsonl", ...at],
+    ["export", "keys.rdb.gz", "--format", "rdb", ...at],
+    ["backup", ".", ...at],
+    ["restore", "keys.jsonl", "--output", "restored.jsonl"],
+    ["export", ...at],
+  ];
+  for (const args of commands) {
+    const child = new SherdProcess(args, shell);
+    expect((await child.exited).code, child.output).toBe(0);
+  }
+  const files = readdirSync(directory).filter((name) => /(jsonl|gz|output)$/.test(name));
+  expect(files.map((name) => statSync(join(directory, name)).mode & 0o777)).toEqual(commands.map(() => 0o600));
 });
 
 test("an import warns if the target may evict its keys", async () => {

@@ -130,7 +130,7 @@ test("after the loss of all nodes, a new cluster gets the keys, the users and th
   lost.writeFile({ ...lost.file, begun: true });
   await Promise.all(Array.from({ length: 2_000 }, (_, at) => ask(old, `SET k${at} ${"v".repeat(1_000)}`)));
   // The data is above this ceiling, and these users cannot set it.
-  await ask(old, "CONFIG SET max-data-size 1000 ordered-pipelines yes atomic-multi-key-commands no");
+  await ask(old, "CONFIG SET max-data-size 1000 ordered-pipelines slot atomic-multi-key-commands no");
   await ask(old, "ACL SETUSER default -config|set");
   const archiver = archive.follow("--users");
   await archive.caughtUp();
@@ -147,17 +147,20 @@ test("after the loss of all nodes, a new cluster gets the keys, the users and th
 
   const restore = (...args: string[]) => archive.run("restore", "--timeline", "1", ...at, ...args);
   expect(await restore()).toEqual(
-    result(0, "--settings restores: atomic-multi-key-commands no, ordered-pipelines yes"),
+    result(0, "--settings restores: atomic-multi-key-commands no, ordered-pipelines slot"),
   );
-  expect(await ask(node, "CONFIG GET ordered-pipelines")).toEqual(["ordered-pipelines", "no"]);
+  expect(await ask(node, "CONFIG GET atomic-*")).toEqual(["atomic-multi-key-commands", "yes"]);
+  // The lost cluster has never set this.
+  await ask(node, "CONFIG SET read-leases yes");
   await ask(node, "FLUSHALL");
   await ask(node, "ACL SETUSER weak on >secret ~* +@all -config|set");
   expect(await restore("--settings", "--user", "weak", "--password", "secret")).toEqual(result(2, "No key was"));
   expect(await restore("--settings", "--users")).toEqual(result(0, "set max-data-size 1000\n"));
   expect(await ask(node, "DBSIZE")).toBe(2_000);
   expect(await ask(node, "CONFIG GET atomic-* max-data-size ordered-*")).toEqual(
-    "atomic-multi-key-commands no max-data-size 1000 ordered-pipelines yes".split(" "),
+    "atomic-multi-key-commands no max-data-size 1000 ordered-pipelines slot".split(" "),
   );
+  expect(await ask(node, "CONFIG GET read-leases")).toEqual(["read-leases", "yes"]);
   expect(await ask(node, "ACL LIST")).toContainEqual(expect.stringMatching(/^user default .*-config\|set/));
 });
 

@@ -26,7 +26,7 @@ withServers("Valkey's users move to sherd in a file or an export, and from there
   const ours = await open(cluster.firstNode.respPort);
   async function transfer(name: string, from: { url: string }, to: { url: string }) {
     const file = join(cluster.directory, `${name}.jsonl`);
-    expect(await sherd("export", file, "--users", "--url", from.url)).toMatchObject({ code: 0 });
+    expect(await sherd("export", file, "--no-snapshot", "--users", "--url", from.url)).toMatchObject({ code: 0 });
     return sherd("import", file, "--users", "--url", to.url);
   }
 

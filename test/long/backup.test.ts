@@ -243,7 +243,7 @@ test.skipIf(redisVersion() === undefined)("an export of Redis says that it is no
   await fill(connection, "key", 10, "value");
   const at = ["--port", `${port}`];
   const output = expect.stringMatching(/exported 10 keys.*not a snapshot/s) as string;
-  expect(await sherd("export", ...at)).toEqual({ code: 0, output });
-  expect(await sherd("backup", newDirectory(), ...at)).toEqual({ code: 0, output });
-  expect(await sherd("export", "--require-snapshot", ...at)).toMatchObject({ code: 2 });
+  expect(await sherd("export", "--no-snapshot", ...at)).toEqual({ code: 0, output });
+  expect(await sherd("backup", newDirectory(), "--no-snapshot", ...at)).toEqual({ code: 0, output });
+  expect(await sherd("export", ...at)).toMatchObject({ code: 2 });
 });

@@ -166,7 +166,7 @@ test.skipIf(valkeyVersion() === undefined)(
     const proxy = await proxyTo(port, {
       onRequest: async () => void (await run(connection, `HSET hash f${fields++} 1`)),
     });
-    expect(await succeeds("export", "--port", `${proxy}`)).toMatch(
+    expect(await succeeds("export", "--no-snapshot", "--port", `${proxy}`)).toMatch(
       new RegExp(`"fieldsExpireAtMs":\\[[0,]*${EXPIRY_MS}`),
     );
   },
@@ -208,13 +208,13 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
     const [from, to] = [await startRedis(), await startRedis()];
     await run(from.connection, "SETRANGE long 9000000 x", "SET short 1");
     const file = temporaryFile();
-    await succeeds("export", file, "--port", `${from.port}`);
+    await succeeds("export", file, "--no-snapshot", "--port", `${from.port}`);
     const complete = readFileSync(file);
     const proxy = await proxyTo(from.port, {
       onRequest: async () => void (await run(from.connection, "SETRANGE long 0 y")),
     });
     const named = '1 key (it was written during each of 6 attempts to read it): "long"';
-    expect(await sherd("export", file, "--port", `${proxy}`)).toEqual({
+    expect(await sherd("export", file, "--no-snapshot", "--port", `${proxy}`)).toEqual({
       code: 1,
       output: expect.stringContaining(named),
     });

@@ -4,7 +4,7 @@ import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import type { DatedOptions } from "./backup/dated.ts";
 import type { FollowOptions } from "./backup/follow.ts";
 import { compressOption, usersOption } from "./copying/exporting.ts";
-import { addTransferOptions } from "./copying/transfer.ts";
+import { addTransferOptions, noSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
 import { decimalIn, integerIn } from "./options/options.ts";
@@ -34,12 +34,14 @@ export function register(program: Command): void {
     )
     .option("--allow-shrink", "remove old backups even if the new one has fewer than half as many keys")
     .addOption(usersOption())
+    .addOption(noSnapshotOption())
     .addOption(compressOption("the compression").default("gzip"))
     .addOption(
       new Option("--follow", "archive all writes until stopped, so that any second can be restored").conflicts([
         "keep",
         "allowShrink",
         "compress",
+        "snapshot",
         "timeout",
         "verify",
       ]),

@@ -1,9 +1,9 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { ExitCode } from "../terminal/exit-codes.ts";
 import { addExistingOptions, type ExistingOptions, existingOf } from "./copying/existing.ts";
 import { addMigrationOptions, isMigration, type MigrationOptions } from "./copying/migration-options.ts";
 import { addressOfSide, addSideOptions, mustNameSides } from "./copying/sides.ts";
-import { addTransferOptions, requireSnapshotOption, retryOptionsOf } from "./copying/transfer.ts";
+import { addTransferOptions, noSnapshotOption, retryOptionsOf } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 
 interface CopyOptions extends ExistingOptions, MigrationOptions {
@@ -16,8 +16,15 @@ export function register(program: Command): void {
     .command("copy")
     .description("copy all keys with their values and TTLs from one store to another");
   addTransferOptions(addMigrationOptions(addExistingOptions(addSideOptions(command))))
-    .addOption(requireSnapshotOption().conflicts(["follow", "finish", "verify", "snapshot"]))
-    .option("--no-snapshot", "read each key's current value and TTL, instead of a snapshot of a sherd source")
+    .addOption(noSnapshotOption())
+    .addOption(
+      new Option("--require-snapshot", "refuse a source that has no snapshots, such as Redis").conflicts([
+        "follow",
+        "finish",
+        "verify",
+        "snapshot",
+      ]),
+    )
     .action((options: CopyOptions) => {
       mustNameSides(options, command);
       if (!isMigration(options, command)) return runSubcommand(() => copyKeys(options));
@@ -30,7 +37,7 @@ async function copyKeys(options: CopyOptions): Promise<ExitCode> {
   const { describeStored, isOk, Reporter, reportFields } = await import("./copying/report.ts");
   const [to, from] = [await addressOfSide(options, "to", "changes"), await addressOfSide(options, "from", "reads")];
   const reporter = new Reporter(options);
-  const wanted = options.requireSnapshot === true ? "always" : "if-possible";
+  const wanted = options.requireSnapshot === true ? "always" : "from-sherd";
   const report = await copy({
     from,
     to,

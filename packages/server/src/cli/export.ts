@@ -6,13 +6,13 @@ import type { ExportFormat, ExportSource } from "../transfer/data/index.ts";
 import type { Monitor, TransferReport } from "../transfer/driver/index.ts";
 import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import { compressOption, type ExportingOptions, outputFile, usersOption, withStore } from "./copying/exporting.ts";
-import { addTransferOptions, requireSnapshotOption } from "./copying/transfer.ts";
+import { addTransferOptions, noSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { addConnectionOptions } from "./options/connection.ts";
 
 interface ExportOptions extends ExportingOptions {
-  readonly requireSnapshot?: true;
+  readonly snapshot: boolean;
   readonly data?: readonly string[];
   readonly format?: "jsonl" | "rdb";
   readonly rdbTarget?: RdbTarget;
@@ -31,7 +31,8 @@ export function register(program: Command): void {
     )
     .addOption(usersOption())
     .addOption(compressOption("(default: by the file extension, such as .gz or .zst)"))
-    .addOption(requireSnapshotOption())
+    .addOption(noSnapshotOption())
+    .addOption(new Option("--require-snapshot").hideHelp().conflicts("snapshot"))
     .addOption(new Option("--only-this-address").hideHelp())
     .addOption(
       new Option(
@@ -68,9 +69,8 @@ async function write(file: string, options: ExportOptions, monitor: Monitor): Pr
   const how = { compression: options.compress, format: await formatOf(file, options) };
   const [directories, users] = [options.data, options.users === true];
   if (directories === undefined) {
-    const requiresSnapshot = options.requireSnapshot === true ? "always" : undefined;
     return withStore(options, file !== "-", (store) =>
-      exportStore(store, file, { ...how, users, requiresSnapshot }, monitor),
+      exportStore(store, file, { ...how, users, snapshot: options.snapshot }, monitor),
     );
   }
   const { openStoppedNodes } = await import("../transfer/stopped/index.ts");

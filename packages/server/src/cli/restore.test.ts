@@ -75,3 +75,15 @@ test("without an archive, a time selects the latest backup up to it", () => {
   expect(choose({ ...found, spans: [] }, { at: 219 })).toMatchObject({ path: "50" });
   expect(() => choose({ ...found, spans: [] }, { at: 49 })).toThrow("or earlier");
 });
+
+test.for([{}, { at: 150 }, { before: "x" }])("a doubtful time is restored only on request: %o", (options) => {
+  const doubts = [{ fromMs: 140, toMs: 200, reason: "a replica has differed" }];
+  const doubtful = {
+    ...found,
+    backups: [],
+    spans: [{ timeline: "a", fromMs: 100, toMs: 200, markers: [marker], doubts }],
+  };
+  expect(() => choose(doubtful, options)).toThrow(/because a replica has differed.*--allow-doubtful/);
+  expect(choose(doubtful, { ...options, allowDoubtful: true })).toMatchObject({ span: { timeline: "a" } });
+  expect(choose(doubtful, { at: 139 })).toMatchObject({ point: { atMs: 139 } });
+});

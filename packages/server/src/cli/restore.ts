@@ -50,6 +50,9 @@ export function register(program: Command): void {
     )
     .option("--start-over", "with --follow: first delete all keys, functions and indexes of the target")
     .option("--timeline <name>", "use this timeline of --list, if several have the time")
+    .addOption(
+      new Option("--allow-doubtful", "also restore a time whose values may be wrong").conflicts(["follow", "promote"]),
+    )
     .option(
       "--match <pattern>",
       "only the keys that match this glob pattern; the cluster need not be empty (repeatable)",

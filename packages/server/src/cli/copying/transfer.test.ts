@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -36,9 +36,14 @@ test("an incomplete backup is removed only when a newer backup has been written"
   const onlyCopy = join(directory, "sherd-2026-01-01T00-00-00.000Z.jsonl.gz.incomplete");
   writeFileSync(onlyCopy, gzipSync('{"format":"sherd-export","version":3}\n{"keys":0}\n'));
   utimesSync(onlyCopy, 0, 0);
-  const failed = await runCli(backup.register, ["backup", directory, ...(await serve({}))]);
+  const failed = await runCli(backup.register, ["backup", directory, "--no-snapshot", ...(await serve({}))]);
   expect([failed.code, existsSync(onlyCopy)]).toEqual([2, true]);
-  const written = await runCli(backup.register, ["backup", directory, ...(await serve(REPLIES_OF_EMPTY_REDIS))]);
+  const written = await runCli(backup.register, [
+    "backup",
+    directory,
+    "--no-snapshot",
+    ...(await serve(REPLIES_OF_EMPTY_REDIS)),
+  ]);
   expect([written.code, existsSync(onlyCopy)]).toEqual([0, false]);
 });
 
@@ -54,7 +59,7 @@ test("an import exits with 1 if the target refuses the file's function libraries
 
 test("the report of an export to /dev/stdout does not end up in the export", async () => {
   const at = await serve(REPLIES_OF_EMPTY_REDIS);
-  expect(await runCli(exportCommand.register, ["export", "/dev/stdout", ...at])).toEqual({
+  expect(await runCli(exportCommand.register, ["export", "/dev/stdout", "--no-snapshot", ...at])).toEqual({
     code: 0,
     out: expect.stringMatching(/^{"format".*\n{"keys":0}\n$/) as string,
     err: expect.stringContaining("exported 0 keys") as string,
@@ -89,18 +94,27 @@ function fileWithKey(): string {
 test("all commands report a source that denies its functions, and only a backup exits with 1", async () => {
   const [url, directory] = [await serveAt({ FUNCTION: "-NOPERM no\r\n" }), newDirectory()];
   const report = { problems: ["source-denied"], functions: { refusal: "NOPERM no." } };
-  expect(await json("export", join(directory, "file"), "--url", url)).toMatchObject({ ...report, code: 0, ok: true });
+  expect(await json("export", join(directory, "file"), "--no-snapshot", "--url", url)).toMatchObject({
+    ...report,
+    code: 0,
+    ok: true,
+  });
   expect(await json("copy", "--from", url, "--to", await serveAt())).toMatchObject({ ...report, code: 0, ok: true });
   const path = expect.stringMatching(/\.incomplete$/) as string;
-  expect(await json("backup", directory, "--url", url)).toMatchObject({ ...report, code: 1, ok: false, path });
+  expect(await json("backup", directory, "--no-snapshot", "--url", url)).toMatchObject({
+    ...report,
+    code: 1,
+    ok: false,
+    path,
+  });
 });
 
 test("a backup, its rotation, its verification and the list are reported as JSON", async () => {
   const [url, directory] = [await serveAt(), newDirectory()];
   expect(await json("restore", directory, "--list")).toMatchObject({ code: 1, backups: [] });
   expect(await json("backup", directory, "--verify")).toMatchObject({ code: 1, checks: [] });
-  const first = await json("backup", directory, "--url", url);
-  const { path, timeMs, removed } = await json("backup", directory, "--url", url, "--keep", "1");
+  const first = await json("backup", directory, "--no-snapshot", "--url", url);
+  const { path, timeMs, removed } = await json("backup", directory, "--no-snapshot", "--url", url, "--keep", "1");
   expect(removed).toEqual([first["path"]]);
   expect(await json("restore", directory, "--list")).toMatchObject({ code: 0, backups: [{ path, timeMs }] });
   expect(await json("restore", directory, "--url", url)).toMatchObject({ code: 1, backup: { path }, matched: 0 });
@@ -111,7 +125,7 @@ test("a backup, its rotation, its verification and the list are reported as JSON
 
 test("if the data goes to the standard output, the JSON report is the last line of the standard error", async () => {
   const results = [
-    await sherd("export", "--url", await serveAt(), "--json"),
+    await sherd("export", "--no-snapshot", "--url", await serveAt(), "--json"),
     await sherd("restore", fileWithKey(), "--output", "/dev/stdout", "--json"),
   ];
   for (const [keys, { out, err }] of results.entries()) {
@@ -146,10 +160,31 @@ test("a copy does not write to another database than the one that the target's U
 test("the forms that need no cluster do not read SHERD_URL", async () => {
   const [url, directory] = [await serveAt(), newDirectory()];
   setUrl("not a URL");
-  expect(await sherd("backup", directory, "--url", url)).toMatchObject({ code: 0 });
+  expect(await sherd("backup", directory, "--no-snapshot", "--url", url)).toMatchObject({ code: 0 });
   expect(await sherd("backup", directory, "--verify")).toMatchObject({ code: 0 });
   expect(await sherd("restore", directory, "--list")).toMatchObject({ code: 0 });
   expect(await sherd("restore", fileWithKey(), "--output", "-")).toMatchObject({ code: 0 });
   expect(await sherd("copy", "--from", url, "--to", await serveAt())).toMatchObject({ code: 0 });
   expect((await sherd("export", "--data", directory)).err).toContain(directory);
+});
+
+test.each([
+  ["export", "keys.jsonl"],
+  ["backup", "."],
+] as const)("%s writes nothing from a Redis unless the user does without a snapshot", async (name, path) => {
+  const [url, directory] = [await serveAt(), newDirectory()];
+  const files = (): string[] => readdirSync(directory).filter((file) => file.includes(".jsonl"));
+  const args = [join(directory, path), "--url", url];
+  const refusal = expect.stringMatching(/cannot provide a snapshot.*--no-snapshot/s) as string;
+  expect([await sherd(name, ...args), files()]).toMatchObject([{ code: 2, err: refusal }, []]);
+  const note = expect.stringContaining("not a snapshot") as string;
+  expect(await sherd(name, ...args, "--no-snapshot")).toMatchObject({ code: 0, out: note });
+  expect(files()).not.toEqual([]);
+});
+
+test("a copy from a Redis says that it is no snapshot, and --require-snapshot refuses it", async () => {
+  const args = ["--from", await serveAt(), "--to", await serveAt()];
+  const note = expect.stringContaining("not a snapshot") as string;
+  expect(await sherd("copy", ...args)).toMatchObject({ code: 0, out: note });
+  expect(await sherd("copy", ...args, "--require-snapshot")).toMatchObject({ code: 2 });
 });

@@ -30,8 +30,8 @@ export const skipUnsupportedOption = (when: string): Option =>
     `${when}leave out the values and commands that sherd does not support, instead of failing`,
   );
 
-export const requireSnapshotOption = (): Option =>
-  new Option("--require-snapshot", "fail if no snapshot is available, instead of reading the keys one by one");
+export const noSnapshotOption = (): Option =>
+  new Option("--no-snapshot", "read the keys one by one, so that different keys may be from different moments");
 
 export const retryOptionsOf = ({ timeout }: TransferOptions): RetryOptions => ({
   timeoutMs: timeout * 1_000,

@@ -58,7 +58,9 @@ export const MODES: Readonly<Record<string, readonly Mode[]>> = {
     { without: ["--follow", "--finish"], ignores: ["--spool"] },
     { with: "--without-source", ignores: ACCESS.map((name) => `--from-${name}`) },
   ],
-  export: [{ with: "--data", usesOnly: ["--format", "--rdb-target", "--users", "--compress", "--json"] }],
+  export: [
+    { with: "--data", usesOnly: ["--format", "--rdb-target", "--users", "--compress", "--no-snapshot", "--json"] },
+  ],
   // Given alone, the host of a node looks like the host on which to restart the nodes.
   "machine restart": [{ without: ["--machines", "--http-port"], ignores: ["--host"] }],
   restore: [

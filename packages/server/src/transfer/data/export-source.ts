@@ -1,4 +1,3 @@
-import { SherdError } from "../../core/base/index.ts";
 import { ClusterSnapshot } from "./cluster-snapshot/cluster-snapshot.ts";
 import type { Coverage } from "./coverage.ts";
 import { describeSuspension, type Extras } from "./extras/extras.ts";
@@ -39,64 +38,58 @@ export interface ExportSource {
 
 export interface SourceOptions {
   readonly users?: boolean | undefined;
-  /**
-   * Makes it an error if the store provides no cluster snapshot. With `if-possible`, a store that does not support
-   * snapshots at all is still accepted.
-   */
-  readonly requiresSnapshot?: "always" | "if-possible" | undefined;
+  /** With `false`, the keys are read one by one. Otherwise a store that provides no cluster snapshot is an error. */
+  readonly snapshot?: boolean | undefined;
 }
 
 export const describeSnapshot = (timeMs: number, suspended: readonly number[]): string =>
   `a snapshot of ${new Date(timeMs).toISOString()}\n${describeSuspension(suspended)}`;
 
-export const describeNoSnapshot = (reason: string): string =>
-  `not a snapshot, so different keys may be from different moments: ${reason}\n`;
+export const NO_SNAPSHOT_NOTE = "not a snapshot, so different keys may be from different moments\n";
 
-export const noSnapshot = (store: Store, reason: string): SherdError =>
-  new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${reason}`, {
-    advice: "Correct that cause, and run the command again.",
-  });
+export const openSource = (
+  store: Store,
+  { users = false, snapshot = true }: SourceOptions = {},
+): Promise<ExportSource> => (snapshot ? openSnapshot(store, users) : openScan(store, users));
 
-/** Takes a cluster snapshot. If the store provides none, the returned source scans the store's keys instead. */
-export async function openSource(store: Store, { users, requiresSnapshot }: SourceOptions = {}): Promise<ExportSource> {
+async function openSnapshot(store: Store, withUsers: boolean): Promise<ExportSource> {
   const snapshot = await ClusterSnapshot.open(store);
-  if (snapshot instanceof ClusterSnapshot) {
-    try {
-      const { extras, note, unread } = await readExtras(store, users === true);
-      return {
-        total: snapshot.keys || undefined,
-        isSnapshot: true,
-        mismatches: snapshot.mismatches,
-        extras: {
-          ...extras,
-          indexes: snapshot.indexes,
-          snapshotAtMs: snapshot.timeMs,
-          level: snapshot.level,
-          cluster: snapshot.cluster,
-          expirySuspended: snapshot.suspended,
-        },
-        unread,
-        keepAlive: () => snapshot.keepAlive(),
-        note: describeSnapshot(snapshot.timeMs, snapshot.suspended) + note,
-        read: (sink) => snapshot.read(sink),
-        close: () => snapshot.close(),
-      };
-    } catch (error) {
-      await snapshot.close();
-      throw error;
-    }
+  try {
+    const { extras, note, unread } = await readExtras(store, withUsers);
+    return {
+      total: snapshot.keys || undefined,
+      isSnapshot: true,
+      mismatches: snapshot.mismatches,
+      extras: {
+        ...extras,
+        indexes: snapshot.indexes,
+        snapshotAtMs: snapshot.timeMs,
+        level: snapshot.level,
+        cluster: snapshot.cluster,
+        expirySuspended: snapshot.suspended,
+      },
+      unread,
+      keepAlive: () => snapshot.keepAlive(),
+      note: describeSnapshot(snapshot.timeMs, snapshot.suspended) + note,
+      read: (sink) => snapshot.read(sink),
+      close: () => snapshot.close(),
+    };
+  } catch (error) {
+    await snapshot.close();
+    throw error;
   }
-  if (requiresSnapshot === "always" || (requiresSnapshot === "if-possible" && snapshot.isAvoidable))
-    throw noSnapshot(store, snapshot.reason);
+}
+
+async function openScan(store: Store, withUsers: boolean): Promise<ExportSource> {
   const total = totalKeys(await databasesOf(store));
-  const { extras, note, unread } = await readExtras(store, users === true);
+  const { extras, note, unread } = await readExtras(store, withUsers);
   const indexes = await readIndexes(store);
   return {
     total,
     isSnapshot: false,
     extras: { ...extras, indexes: indexes.definitions },
     unread: { ...unread, indexes },
-    note: describeNoSnapshot(snapshot.reason) + note,
+    note: NO_SNAPSHOT_NOTE + note,
     read: (sink) => readStore(store, sink),
     close: () => Promise.resolve(),
   };

@@ -31,8 +31,7 @@
  * This module does not delete keys, follow writes that happen after it has read a key, or parse options.
  */
 export * as backups from "./backups.ts";
-export { ClusterSnapshot } from "./cluster-snapshot/cluster-snapshot.ts";
-export { DeliveredKeys } from "./cluster-snapshot/delivered-keys.ts";
+export { ClusterSnapshot, WITHOUT_SNAPSHOT } from "./cluster-snapshot/cluster-snapshot.ts";
 export { PageLoader, type PageRef } from "./cluster-snapshot/page-loader.ts";
 export { readRows, type StoredKey } from "./cluster-snapshot/read-rows.ts";
 export { readStringRange } from "./cluster-snapshot/value-walk.ts";
@@ -48,10 +47,9 @@ export {
   writeExport,
 } from "./export-file/write-file.ts";
 export {
-  describeNoSnapshot,
   describeSnapshot,
   type ExportSource,
-  noSnapshot,
+  NO_SNAPSHOT_NOTE,
   openSource,
   readExtras,
   type SourceOptions,

@@ -5,7 +5,7 @@ import type { TransferSink } from "./types.ts";
 
 /**
  * Writes an export. If the source delivers its extras only with its keys, the format must be JSON lines, which has them
- * at its end, and `isPrivate` must be set, because they may include users.
+ * at its end.
  */
 export const fileSink =
   (path: string, options: Omit<data.ExportFileOptions, "extras">): TransferSink =>

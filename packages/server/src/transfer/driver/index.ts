@@ -7,7 +7,7 @@
  *
  * It does not print, handle signals or choose exit codes. Commands that are replayed (`../replay`) do not pass through it.
  */
-export { copySource, type SnapshotUse } from "./copy-source.ts";
+export { copySource } from "./copy-source.ts";
 export { fileSink, mayHaveKeys } from "./file-sink.ts";
 export { isPartial, type Selection } from "./selection.ts";
 export { fileSource, openedSource, withSource } from "./sources.ts";

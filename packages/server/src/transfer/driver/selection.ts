@@ -66,7 +66,7 @@ export class KeyFilter {
 }
 
 /** Like `filter`, but it disposes of the values of the records that it drops. */
-export const keepRecords = (records: readonly DataRecord[], keeps: (record: DataRecord) => boolean): DataRecord[] =>
+const keepRecords = (records: readonly DataRecord[], keeps: (record: DataRecord) => boolean): DataRecord[] =>
   records.filter((record) => {
     const isKept = keeps(record);
     if (!isKept) disposeValue(record.value);

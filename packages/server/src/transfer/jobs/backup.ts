@@ -5,9 +5,8 @@ import * as data from "../data/index.ts";
 import { type Monitor, type Problem, type TransferReport, withSource } from "../driver/index.ts";
 import { writeSource } from "./export.ts";
 
-export interface BackupOptions {
+export interface BackupOptions extends data.SourceOptions {
   readonly compress: data.Compression | "none";
-  readonly users?: true;
   readonly keep?: number;
   readonly allowShrink?: true;
 }
@@ -51,15 +50,13 @@ async function backUpLocked(
   const files = data.filesAt(directory);
   await backups.removeLeftovers(directory);
   await backups.resumeUnfinished(directory, monitor.notify);
-  const open = (): Promise<data.ExportSource> =>
-    data.openSource(store, { users: options.users, requiresSnapshot: "if-possible" });
+  const open = (): Promise<data.ExportSource> => data.openSource(store, options);
   const written = await withSource(open, { mayRepeat: true, warn: monitor.warn }, async (source) => {
     const timeMs = source.extras.snapshotAtMs ?? Date.now();
     const name = files.pathIn(directory, backups.backupName(timeMs, options.compress));
     const hash = createHash("sha256");
     const how = {
       compression: options.compress,
-      isPrivate: true,
       onBytes: (bytes: string | Uint8Array) => void hash.update(bytes),
     };
     const report = await writeSource(source, name + backups.UNVERIFIED, how, monitor);

@@ -4,7 +4,6 @@ import * as data from "../data/index.ts";
 import {
   copySource,
   type Monitor,
-  type SnapshotUse,
   storeSink,
   type TransferReport,
   type TransferSink,
@@ -17,7 +16,8 @@ export interface CopyJob {
   readonly to: RespAddress;
   readonly retry: data.RetryOptions;
   readonly existing: data.Existing;
-  readonly snapshot: SnapshotUse;
+  /** With `from-sherd`, only a source that can never provide a snapshot, such as Redis, is read key by key. */
+  readonly snapshot: "always" | "from-sherd" | "never";
   readonly monitor: Monitor;
 }
 
@@ -35,7 +35,8 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
       const origin = from.database ?? [...selected.keys()][0] ?? to.database;
       if (origin === (to.database ?? origin)) await mustBeTwoStores(source, target);
       await warnOfOtherMode(source, target);
-      const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
+      const readsSnapshot = snapshot === "always" || (snapshot === "from-sherd" && source.topology.kind === "sherd");
+      const keys = { ...copySource(source, readsSnapshot), total: data.totalKeys(selected) };
       // The keys of another server may well be copied to a target without search.
       const store = storeSink(target, { existing, mayOmitIndexes: source.topology.kind !== "sherd" });
       const sink: TransferSink = (fill, extras) =>

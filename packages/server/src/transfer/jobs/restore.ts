@@ -1,5 +1,4 @@
 import { SherdError } from "../../core/base/index.ts";
-import type { ClusterSettings } from "../../core/replication/cluster/index.ts";
 import * as data from "../data/index.ts";
 import {
   fileSink,
@@ -11,7 +10,7 @@ import {
   type TransferReport,
   transfer,
 } from "../driver/index.ts";
-import { beginSettings } from "../restore/settings.ts";
+import { beginSettings, type StoredSettings } from "../restore/settings.ts";
 import { type Backup, isFile, type UseKeys } from "./find-backup.ts";
 
 export interface RestoreJob {
@@ -25,7 +24,7 @@ export interface RestoreJob {
 
 export interface Restored extends TransferReport {
   /** The settings of the backup, if a restore of all keys has left them out. */
-  readonly unusedSettings?: ClusterSettings | undefined;
+  readonly unusedSettings?: StoredSettings | undefined;
 }
 
 function withKeys<T>({ backup, signal, monitor }: RestoreJob, body: UseKeys<T>): Promise<T> {
@@ -57,7 +56,7 @@ export async function restoreToFile(job: RestoreJob, file: string): Promise<Rest
     throw new SherdError("SHERD_EXPORT_FILE", `${file} exists.`, {
       advice: "Choose another name, or pass --replace to overwrite the file.",
     });
-  const sink = fileSink(file, { isPrivate: true, mayHaveKeys });
+  const sink = fileSink(file, { mayHaveKeys });
   return withKeys(job, (source) =>
     transfer(source, { ...selection, expired: "keep" }, sink, { monitor, label: "restore", signal }),
   );

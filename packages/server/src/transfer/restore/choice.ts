@@ -22,6 +22,7 @@ export interface ChoiceOptions {
   readonly at?: number;
   readonly before?: string;
   readonly timeline?: string;
+  readonly allowDoubtful?: true;
 }
 
 export interface ArchiveChoice {
@@ -31,8 +32,14 @@ export interface ArchiveChoice {
 
 const refusal = (detail: string): SherdError => new SherdError("SHERD_NOT_RESTORABLE", detail);
 
-/** Decides what to restore. If there is an archive, a time that it lacks is never rounded to another one. */
-export function choose(found: Restorable, { at, before, timeline }: ChoiceOptions): ArchiveChoice | DatedBackup {
+/** Decides what to restore. If there is an archive, a time that it lacks or doubts is never replaced by another one. */
+export function choose(found: Restorable, options: ChoiceOptions): ArchiveChoice | DatedBackup {
+  const choice = chooseByTime(found, options);
+  if ("span" in choice && options.allowDoubtful !== true) mustBeBeyondDoubt(choice);
+  return choice;
+}
+
+function chooseByTime(found: Restorable, { at, before, timeline }: ChoiceOptions): ArchiveChoice | DatedBackup {
   const { location } = found;
   const spans = found.spans.filter((span) => timeline === undefined || span.timeline === timeline);
   if (timeline !== undefined && spans.length === 0) throw refusal(`${location} has no timeline ${timeline}.`);
@@ -98,16 +105,26 @@ export function describeRestorable({ spans, backups }: Restorable): string {
     .join("\n");
 }
 
-/** Returns a line for each doubtful span of a timeline, or only for the one whose base a restore of `point` uses. */
-export function describeDoubts({ timeline, doubts = [] }: Span, point?: RestorePoint): string[] {
+/** Returns a sentence for each doubtful span of a timeline, or only for the one whose base a restore of `point` uses. */
+function doubtsOf({ timeline, doubts = [] }: Span, point?: RestorePoint): string[] {
   const atMs = point && ("atMs" in point ? point.atMs : point.before.timeMs - 1);
   return doubts
     .filter(({ fromMs, toMs }) => atMs === undefined || (fromMs <= atMs && atMs <= toMs))
     .map(
       ({ fromMs, toMs, reason }) =>
-        `warning: in timeline ${timeline}, the times from ${timeText(fromMs)} to ${timeText(toMs)} may have wrong ` +
-        `values, because ${reason}. Check the restored keys, or choose another time (docs/run/archives.md, Doubtful times).\n`,
+        `In timeline ${timeline}, the times from ${timeText(fromMs)} to ${timeText(toMs)} may have wrong values, because ${reason}.`,
     );
+}
+
+export const describeDoubts = (span: Span, point?: RestorePoint): string[] =>
+  doubtsOf(span, point).map((doubt) => `warning: ${doubt} See docs/run/archives.md#doubtful-times.\n`);
+
+function mustBeBeyondDoubt({ span, point }: ArchiveChoice): void {
+  const [doubt] = doubtsOf(span, point);
+  if (doubt === undefined) return;
+  const advice =
+    "Nothing was restored. Choose another time with --at, or pass --allow-doubtful and check the restored keys (docs/run/archives.md#doubtful-times).";
+  throw new SherdError("SHERD_NOT_RESTORABLE", doubt, { advice });
 }
 
 const describeOmission = ({ timeline }: Span): string =>

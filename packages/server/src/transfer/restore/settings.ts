@@ -1,10 +1,12 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import {
+  CLUSTER_SETTINGS,
   type ClusterSettings,
   clusterSettingsOf,
   formatClusterSettings,
   NEW_CLUSTER_SETTINGS,
+  PRESET_SETTINGS,
 } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
 import type { Store } from "../data/index.ts";
@@ -21,19 +23,18 @@ const isLimit = ([name]: Setting): boolean => name === CEILING || name === "maxm
 const describe = (settings: readonly Setting[]): string =>
   settings.map(([name, value]) => `${name} ${value || '""'}`).join(", ");
 
-/**
- * With these defaults, the source's nodes may have had startup settings, which no backup records. Copying the defaults
- * would undo the target's preset.
- */
-const isLeftToNodes = ([name, value]: Setting): boolean =>
-  (name === "resp-port-mode" && value === "cluster") || (name === "close-when-cut-off" && value === "no");
+/** The settings that a cluster's map stores. One that nobody has set is absent, and the target keeps its own value. */
+export type StoredSettings = Partial<ClusterSettings>;
+
+function format(settings: StoredSettings): Setting[] {
+  const names = Object.entries(CLUSTER_SETTINGS).flatMap(([field, { name }]) => (field in settings ? [name] : []));
+  return formatClusterSettings(clusterSettingsOf({ settings })).filter(([name]) => names.includes(name));
+}
 
 /** Leaves out `read-only`, which is the role of one cluster. The backup of a standby or a former source has it on. */
-export function differing(settings: ClusterSettings, from: readonly Setting[]): Setting[] {
+export function differing(settings: StoredSettings, from: readonly Setting[]): Setting[] {
   const values = new Map(from);
-  return formatClusterSettings(settings)
-    .filter(([name, value]) => name !== "read-only" && values.get(name) !== value)
-    .filter((one) => !isLeftToNodes(one));
+  return format(settings).filter(([name, value]) => name !== "read-only" && values.get(name) !== value);
 }
 
 /** Reads a reply of CONFIG GET. A release that lacks a setting behaves as with its default. */
@@ -42,12 +43,14 @@ export const settingsIn = (reply: RespValue): Setting[] => [
   ...Array.from(fieldsOf(reply), ([name, value]): Setting => [name, textOf(value)]),
 ];
 
-/** Returns the settings that a new cluster would lack. */
-export const unusualSettings = (settings: ClusterSettings): Setting[] =>
-  differing(settings, formatClusterSettings(clusterSettingsOf({ settings: NEW_CLUSTER_SETTINGS })));
+const OF_NEW_CLUSTER = clusterSettingsOf({ settings: { ...NEW_CLUSTER_SETTINGS, ...PRESET_SETTINGS.redis } });
+
+/** Returns the settings that a new cluster with the default preset would lack. */
+export const unusualSettings = (settings: StoredSettings): Setting[] =>
+  differing(settings, formatClusterSettings(OF_NEW_CLUSTER));
 
 /** Returns a line about the settings that a new cluster would lack, if there are any. */
-export function describeArchivedSettings(settings: ClusterSettings): string {
+export function describeArchivedSettings(settings: StoredSettings): string {
   const found = unusualSettings(settings);
   return found.length === 0 ? "" : `The backup also has settings, which --settings restores: ${describe(found)}\n`;
 }
@@ -55,7 +58,7 @@ export function describeArchivedSettings(settings: ClusterSettings): string {
 /** Sets what can be set before the keys are stored, and lifts the ceiling. The returned function sets the rest. */
 export async function beginSettings(
   store: Pick<Store, "call" | "name">,
-  settings: ClusterSettings,
+  settings: StoredSettings,
   print: (text: string) => void,
 ): Promise<() => Promise<void>> {
   const config = async (args: readonly string[], advice: string): Promise<RespValue> => {
@@ -71,8 +74,11 @@ export async function beginSettings(
   };
   const early = "No key was restored. Remove the cause, or leave out --settings.";
   const current = settingsIn(await config(["GET", "*"], early));
-  const lifted = current.some(([name, value]) => name === CEILING && value !== "0") ? [NO_CEILING] : [];
-  const changes = differing(settings, [...current, ...lifted]);
+  const ceiling = current.findLast(([name]) => name === CEILING) ?? NO_CEILING;
+  const lifted = ceiling[1] === NO_CEILING[1] ? [] : [NO_CEILING];
+  // If the backup has no ceiling of its own, the target gets its ceiling back.
+  const kept = lifted.length > 0 && settings.maxDataSize === undefined ? [ceiling] : [];
+  const changes = [...differing(settings, [...current, ...lifted]), ...kept];
   if (changes.length + lifted.length === 0) print("The cluster already has the settings of the backup.\n");
   await set([...changes.filter((one) => !isLimit(one)), ...lifted], early);
   if (lifted.length > 0)

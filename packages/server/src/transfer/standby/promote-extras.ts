@@ -2,7 +2,7 @@
 import { RespError } from "@sherd/client";
 import { latin1Bytes, utf8 } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
-import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import { bulksOf, type Command, ownUserOf, rulesFor, type Store } from "../data/index.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
 import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts";
@@ -85,5 +85,5 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     );
   if (!wanted.settings) return { users, otherUsers, settings: [] };
   const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
-  return { users, otherUsers, settings: differing(clusterSettingsOf(map), current) };
+  return { users, otherUsers, settings: differing(map.settings ?? {}, current) };
 }

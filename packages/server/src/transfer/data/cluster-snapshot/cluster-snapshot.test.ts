@@ -1,3 +1,4 @@
+import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";
 import { index, LEVEL_NEWEST, latin1, latin1Bytes, SLOT_COUNT, slot } from "../../../core/base/index.ts";
 import { SNAPSHOT_ROWS_CODEC } from "../../../core/execution/state-machine/index.ts";
@@ -5,6 +6,7 @@ import type { KeyedRows, PinnedRows } from "../../../core/storage/store/index.ts
 import { flush, makeKeyspace } from "../../../core/storage/store/testing/steps.ts";
 import { row, World } from "../../../core/storage/store/testing/world.ts";
 import { openSource } from "../export-source.ts";
+import { OutageTimeout } from "../store/retrier.ts";
 import type { Store } from "../store/store.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
 
@@ -36,7 +38,7 @@ test("a backup passes tombstones in requests of limited work, and misses no key"
     retry: (send: () => unknown) => send(),
     connect: () => ({ call: readKeys, destroy() {} }),
   };
-  const snapshot = (await ClusterSnapshot.open(store as unknown as Store)) as ClusterSnapshot;
+  const snapshot = await ClusterSnapshot.open(store as unknown as Store);
   const names: string[] = [];
   await snapshot.read(
     { take: async (records) => void names.push(...records.map(({ key }) => latin1(key))), async leaveOut() {} },
@@ -46,15 +48,23 @@ test("a backup passes tombstones in requests of limited work, and misses no key"
   expect([names, counts]).toEqual([kept, [0, 2, 0, 0, 1]]);
 });
 
-test("a backup of a cluster with a later format level advises that release, and says nothing of writes", async () => {
-  const store = {
-    name: "node-1",
-    topology: { kind: "sherd" },
-    call: async () => ["1-1", 0, LEVEL_NEWEST + 1, [], "cluster"],
-    callOnce: async () => "OK",
-  };
-  await expect(openSource(store as unknown as Store, { requiresSnapshot: "if-possible" })).rejects.toMatchObject({
-    detail: expect.stringContaining("needs the cluster's version of sherd"),
-    advice: expect.not.stringContaining("write"),
-  });
-});
+test.for([
+  ["a later format level", ["1-1", 0, LEVEL_NEWEST + 1, [], "cluster"], "the cluster's version of sherd"],
+  ["a missing permission", new RespError("NOPERM no"), "+sherd.snapshot"],
+  ["an unfinished upgrade", new RespError("ERR SHERD_LEVEL_NOT_YET"), "upgrade is not finished"],
+  ["an old release", new RespError("ERR unknown command 'SHERD.SNAPSHOT'"), "upgrade is not finished"],
+  ["an outage", new OutageTimeout("SHERD_OPERATION_FAILED", "It was unavailable."), "was unavailable"],
+] as const)(
+  "%s fails an export, with its cause and the option that does without a snapshot",
+  async ([, reply, cause]) => {
+    const store = {
+      name: "node-1",
+      topology: { kind: "sherd" },
+      call: () => (reply instanceof OutageTimeout ? Promise.reject(reply) : Promise.resolve(reply)),
+      callOnce: async () => "OK",
+    };
+    const opening = openSource(store as unknown as Store);
+    await expect(opening).rejects.toThrow(cause);
+    await expect(opening).rejects.toMatchObject({ advice: expect.stringMatching(/^(?!.*write).*--no-snapshot/) });
+  },
+);

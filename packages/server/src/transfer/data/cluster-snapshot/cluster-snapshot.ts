@@ -14,10 +14,9 @@ import type { IndexArgs, IndexEntry } from "../indexes/index-definition.ts";
 import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "../limits.ts";
 import type { Sink } from "../record.ts";
 import { bulksOf, type Command, isUnknownCommand, listOf, textOf } from "../store/replies.ts";
-import { outageOf } from "../store/retrier.ts";
+import { OutageTimeout, outageOf } from "../store/retrier.ts";
 import type { Store } from "../store/store.ts";
 import { runWorkers } from "../workers.ts";
-import type { DeliveredKeys } from "./delivered-keys.ts";
 import { PageLoader, type PageRef } from "./page-loader.ts";
 import { readRows } from "./read-rows.ts";
 
@@ -31,13 +30,14 @@ interface Shard {
   readonly nodes: readonly Address[];
 }
 
-/** The reason why a store provides no cluster snapshot. */
-export interface SnapshotRefusal {
-  /** A sentence. */
-  readonly reason: string;
-  /** True if the store would provide one to a user with more permissions, or to a newer version of this program. */
-  readonly isAvoidable: boolean;
-}
+/** Every command that reads a snapshot has this option. */
+export const WITHOUT_SNAPSHOT =
+  "With --no-snapshot, the command reads the keys one by one instead, so different keys may be from different moments.";
+
+const noSnapshot = (store: Store, reason: string, remedy: string): SherdError =>
+  new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${reason}`, {
+    advice: `${remedy} ${WITHOUT_SNAPSHOT}`,
+  });
 
 /** The state of a whole sherd cluster at one moment, which its replicas keep until `close`. */
 export class ClusterSnapshot {
@@ -75,33 +75,41 @@ export class ClusterSnapshot {
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();
   }
 
-  static async open(store: Store): Promise<ClusterSnapshot | SnapshotRefusal> {
-    if (store.topology.kind !== "sherd") return { reason: "Only sherd provides snapshots.", isAvoidable: false };
-    const reply = await store.call(ANY_KEY, ["SHERD.SNAPSHOT", "OPEN"]);
+  /** Rejects if the store provides no snapshot. */
+  static async open(store: Store): Promise<ClusterSnapshot> {
+    if (store.topology.kind !== "sherd") {
+      const remedy = "Redis sends its own snapshot to `redis-cli --rdb` and to `sherd copy --follow`.";
+      throw noSnapshot(store, "It is not a sherd node.", remedy);
+    }
+    // A snapshot also needs the coordinator, so it can time out in a cluster that can still be scanned.
+    const reply = await store.call(ANY_KEY, ["SHERD.SNAPSHOT", "OPEN"]).catch((error: unknown) => {
+      if (!(error instanceof OutageTimeout)) throw error;
+      throw new OutageTimeout(error.code, error.detail, { advice: WITHOUT_SNAPSHOT });
+    });
     if (reply instanceof RespError) {
-      if (reply.kind === "NOPERM") return { reason: sentence(reply.message), isAvoidable: true };
       if (isUnknownCommand(reply) || reply.message.includes("SHERD_LEVEL_NOT_YET"))
-        return { reason: "The cluster's upgrade is not finished (docs/guide/upgrade.md).", isAvoidable: false };
-      throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
+        throw noSnapshot(store, "The cluster's upgrade is not finished.", "Finish it (docs/guide/upgrade.md).");
+      const remedy =
+        reply.kind === "NOPERM" ? "The user needs the rules %R~* and +sherd.snapshot." : "Remove that cause.";
+      throw noSnapshot(store, sentence(reply.message), remedy);
     }
     const snapshot = new ClusterSnapshot(store, listOf(reply));
     if (LEVELS.includes(snapshot.level)) return snapshot;
     await snapshot.close();
-    const reason = "The cluster's rows have a newer format, so this machine needs the cluster's version of sherd.";
-    return { reason, isAvoidable: true };
+    throw noSnapshot(store, "Its rows have a newer format.", "Install the cluster's version of sherd on this machine.");
   }
 
   /**
    * Gives all keys to the sink, one database after the other. Rejects with SHERD_SNAPSHOT_LOST if a shard has lost its
-   * part. `delivered` then tells how far it has come.
+   * part.
    */
-  async read(sink: Sink, databases: readonly number[] = EVERY_DATABASE, delivered?: DeliveredKeys): Promise<Coverage> {
+  async read(sink: Sink, databases: readonly number[] = EVERY_DATABASE): Promise<Coverage> {
     const completed: Coverage[] = [];
     for (const database of databases) {
       await runWorkers(this.#shards, SHARDS_AT_ONCE_MAX, async (shard) => {
         const reader = new ShardReader(this.#store, this.#id, shard, database, () => this.keepAlive());
         const timeMs = this.suspended.includes(database) ? 0 : this.timeMs;
-        completed.push(await reader.read(timeMs, sink, delivered).finally(() => reader.disconnect()));
+        completed.push(await reader.read(timeMs, sink).finally(() => reader.disconnect()));
       });
     }
     return completed.flat();
@@ -171,14 +179,13 @@ class ShardReader {
     this.#subject = [id, String(shard.group), String(database)];
   }
 
-  async read(timeMs: number, sink: Sink, delivered: DeliveredKeys | undefined): Promise<Coverage> {
+  async read(timeMs: number, sink: Sink): Promise<Coverage> {
     const database = this.#database;
     const expected = this.#shard.keyCounts[database];
     if (expected === 0) return covering(database, this.#shard.slots);
     const pages = new PageLoader((refs) => this.#readPages(refs));
     let count = 0;
     for (const { from, to } of this.#shard.slots) {
-      const cursor = delivered?.start(database, { from, to });
       for (let next: Promise<KeyedRows> | undefined = this.#readKeys(from, to); next !== undefined; ) {
         const found: KeyedRows = await next;
         const last = found.yieldedAfter ?? found.rows.at(-1);
@@ -195,15 +202,11 @@ class ShardReader {
           expiresAtMs,
           payload,
         }));
-        await readRows({ database, timeMs, rows, pages }, cursor?.watch(sink) ?? sink);
-        if (last !== undefined) cursor?.advance(last);
+        await readRows({ database, timeMs, rows, pages }, sink);
       }
     }
-    if (count !== expected) {
-      // A key may be missing anywhere, so the positions prove nothing.
-      for (const range of this.#shard.slots) delivered?.start(database, range);
+    if (count !== expected)
       throw this.#failure(`It counts ${expected} keys in database ${database}, but has ${count}.`);
-    }
     return covering(database, this.#shard.slots);
   }
 

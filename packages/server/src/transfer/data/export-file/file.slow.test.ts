@@ -170,11 +170,14 @@ test("an export to a symbolic link replaces the link's target", async () => {
   expect(readdirSync(directory).sort()).toEqual(["keys.jsonl", "latest"]);
 });
 
-test("an export does not make a private file readable by others", async () => {
+test.each([
+  [0o644, 0o600],
+  [0o400, 0o400],
+])("an export that replaces a file is for its owner only, and gains no permission (%#)", async (before, after) => {
   await write(path, "old");
-  chmodSync(path, 0o600);
+  chmodSync(path, before);
   await write(path, "new");
-  expect(statSync(path).mode & 0o777).toBe(0o600);
+  expect(statSync(path).mode & 0o777).toBe(after);
 });
 
 test("overlapping exports do not mix, even if they have the same process id, as they do in containers", async () => {

@@ -8,6 +8,7 @@ import { type Extras, NO_EXTRAS } from "../extras/extras.ts";
 import { type Compression, compressionOfName, compressor } from "../files/compression.ts";
 import { fileError, namingFile, STANDARD } from "../files/file-errors.ts";
 import { exists, filesAt } from "../files/index.ts";
+import { restrictToOwner } from "../files/local.ts";
 import type { LeftOut, Sink } from "../record.ts";
 import { checkExport } from "./read-file.ts";
 import { writeLines } from "./write-lines.ts";
@@ -36,10 +37,6 @@ export interface ExportFileOptions {
   readonly format?: ExportFormat | undefined;
   /** By default, the end of the file's name decides. */
   readonly compression?: Compression | "none" | undefined;
-  /**
-   * Only the owner may read the file. That always holds for one with users, which has the hashes of their passwords.
-   */
-  readonly isPrivate?: boolean;
   /** Tells whether a file that an empty export replaces must be kept under another name. */
   readonly mayHaveKeys?: (path: string) => Promise<boolean>;
   /** Sees the bytes that go into the file. */
@@ -60,7 +57,7 @@ export function writeExport(path: string, fill: Fill, options: ExportFileOptions
   const write = (output: Writable) => writeTo(output, path, fill, { ...options, compression });
   return namingFile(path, async () => {
     if (!isReplaceable(path)) return writeToDevice(path, write);
-    const file = await filesAt(path).begin(path, options.isPrivate === true || (options.extras?.users.length ?? 0) > 0);
+    const file = await filesAt(path).begin(path);
     const { target } = file;
     try {
       const written = await write(file.output);
@@ -96,7 +93,9 @@ async function writeToDevice(
 /** If standard output is a file, Node's own stream ignores a short write, such as the last one that fills a disk. */
 function standardOutput(): Writable {
   const { fd } = process.stdout;
-  return process.stdout instanceof Socket ? process.stdout : createWriteStream("", { fd, autoClose: false });
+  if (process.stdout instanceof Socket) return process.stdout;
+  restrictToOwner(fd);
+  return createWriteStream("", { fd, autoClose: false });
 }
 
 /** Gives the file a second name, which has the time so that no later export replaces it. Returns that name. */

@@ -1,4 +1,14 @@
-import { createWriteStream, linkSync, readdirSync, realpathSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  createWriteStream,
+  fchmodSync,
+  fstatSync,
+  linkSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { finished } from "node:stream/promises";
 import { renameDurably, syncDirectory, writeFileDurably } from "../../../daemon/durable-file.ts";
@@ -7,8 +17,24 @@ import { temporaryNameOf } from "./temporary-name.ts";
 import type { Files } from "./types.ts";
 
 const READ_BYTES = 256 * 1024;
+const OWNER_ONLY = 0o600;
 
 const statOf = (path: string) => statSync(path, { throwIfNoEntry: false });
+
+/**
+ * Removes the permissions of other accounts from an open file, such as one that a shell has created for the standard
+ * output. A pipe or a device stays as it is, and so does a file of another account, whose owner has chosen its mode.
+ */
+export function restrictToOwner(descriptor: number): void {
+  const found = fstatSync(descriptor);
+  if (!found.isFile() || found.uid !== process.geteuid?.()) return;
+  try {
+    fchmodSync(descriptor, found.mode & OWNER_ONLY);
+  } catch (error) {
+    // A file system without modes, such as FAT, gives all files those of its mount options.
+    if (!["EPERM", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+  }
+}
 
 export const LOCAL_FILES: Files = {
   pathIn: (directory, name) => join(directory, name),
@@ -23,12 +49,12 @@ export const LOCAL_FILES: Files = {
   writeText: async (path, text) => writeFileDurably(path, text),
   rename: async (from, to) => renameDurably(from, to),
 
-  async begin(path, isPrivate) {
+  async begin(path) {
     const earlier = statOf(path);
     const target = earlier === undefined ? path : realpathSync(path);
     const temporary = temporaryNameOf(target);
     // The new file gets no permission bit that the file which it replaces lacks.
-    const mode = (isPrivate ? 0o600 : 0o666) & (earlier?.mode ?? 0o666);
+    const mode = OWNER_ONLY & (earlier?.mode ?? OWNER_ONLY);
     const output = createWriteStream(temporary, { flush: true, mode });
     return {
       target,

@@ -20,8 +20,8 @@ export interface Files {
   /** Returns undefined if the file does not exist. */
   sizeOf(path: string): Promise<number | undefined>;
   read(path: string): AsyncIterable<Buffer>;
-  /** Only its owner may read a private file. In S3, the bucket's policy decides that. */
-  begin(path: string, isPrivate: boolean): Promise<PendingFile>;
+  /** Only its owner may read the file, because it has values. In S3, the bucket's policy decides that. */
+  begin(path: string): Promise<PendingFile>;
   writeText(path: string, text: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Gives a second name to a file that is about to be replaced. It is durable once the replacement is. */

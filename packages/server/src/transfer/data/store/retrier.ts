@@ -81,11 +81,6 @@ export class Retrier {
     return this.#options.notify;
   }
 
-  /** Returns a retrier with the same options, which does not share this one's failure. */
-  fresh(): Retrier {
-    return new Retrier(this.#name, this.#options);
-  }
-
   /** Rejects at the timeout even if an attempt is still in flight. The caller then has to close its connection. */
   run<T>(send: () => Promise<T>): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);

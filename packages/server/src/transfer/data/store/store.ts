@@ -156,17 +156,8 @@ export class Store {
   async openDatabase(database: number): Promise<Store> {
     const address = { ...this.address, database };
     if (database !== this.database) await mustNotRefuse(address);
-    return this.#derive(address, this.#retrier);
-  }
-
-  /** Returns another client for the same database. This one stays usable if a request of the other times out. */
-  withOwnTimeout(): Promise<Store> {
-    return this.#derive(this.address, this.#retrier.fresh());
-  }
-
-  async #derive(address: RespAddress, retrier: Retrier): Promise<Store> {
     const leaders = leadersOf(this.#connections.ranges);
-    const store = this.#adopt(new Store(address, this, retrier, leaders));
+    const store = this.#adopt(new Store(address, this, this.#retrier, leaders));
     if (this.isRouting) await store.#startRouting();
     return store;
   }
