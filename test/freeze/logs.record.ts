@@ -5,12 +5,14 @@ import {
   firstLevelOf,
   LEVEL_NEWEST,
   latin1,
+  latin1Bytes,
   NEWEST_RULES,
   PAGING,
   type Rule,
   requestLimitsAt,
 } from "../../packages/server/src/core/base/index.ts";
 import { allCommands, commandsByOpcode } from "../../packages/server/src/core/execution/commands/index.ts";
+import { commandKnownAt } from "../../packages/server/src/core/execution/scripting/known-commands.ts";
 import { Opcode } from "../../packages/server/src/core/execution/state-machine/index.ts";
 import { replay } from "../../packages/server/src/core/execution/state-machine/testing/replay.ts";
 import type { ShardLimits } from "../../packages/server/src/core/execution/state-machine/types.ts";
@@ -98,7 +100,8 @@ test.skipIf(existsSync(FILE))(`records the opcodes, the rules and ${FILE}`, ({ t
     ...record("logged reads and bounded commands", boundedCommands),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),
   ];
-  const commands = allCommands.map(({ name }) => name).sort();
+  const known = allCommands.filter(({ name }) => commandKnownAt(LEVEL_NEWEST, latin1Bytes(name)) !== undefined);
+  const commands = known.map(({ name }) => name).sort();
   const limits = { requests: requestLimitsAt(LEVEL_NEWEST), paging: PAGING };
   if (task.result?.errors !== undefined) throw new Error("A workload has missed its case, so nothing was written.");
   writeOpcodes();
