@@ -5,6 +5,7 @@
  * - Only the text of a user's rules (`StoredUser.rules`) is stored. Permissions are derived from that text and the
  *   command table of the running version. A user whose rules this version cannot parse is disabled.
  * - A rule of Redis or Valkey that sherd cannot enforce is accepted only if the user gets no more permissions by that.
+ * - A command with `variantOf` needs the permission for that Redis command, or a grant by its own name.
  * - A `User` is immutable, and new rules produce a new object. Comparing identity therefore detects a change of rules.
  * - Passwords are stored only as SHA-256, compared in constant time, and never appear in errors, logs or replies.
  *
@@ -27,8 +28,9 @@ export {
   enforcedUser,
   hasPasswords,
   needsNoPassword,
+  parseScriptUser,
   parseUser,
-  rulesWithoutPasswords,
+  rulesForScripts,
   ruleWarnings,
   type StoredUser,
   type User,

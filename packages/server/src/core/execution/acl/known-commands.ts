@@ -1,3 +1,4 @@
+import { assert } from "../../base/index.ts";
 import { allCommands, type CommandSpec, categoriesOf, searchCommands } from "../commands/index.ts";
 
 /** All ACL categories of Redis, and those of its JSON, Bloom and search modules. */
@@ -55,3 +56,13 @@ function index(): Map<string, CommandSpec[]> {
  * Returns undefined for an unknown name.
  */
 export const commandsOf = (name: string): readonly CommandSpec[] | undefined => byName.get(name);
+
+/** Maps each of sherd's variants of a Redis command, and their subcommands, to that Redis command. */
+export const ORIGINALS: ReadonlyMap<CommandSpec, CommandSpec> = new Map(
+  allCommands.flatMap(({ name, variantOf }) => {
+    if (variantOf === undefined) return [];
+    const original = commandsOf(variantOf)?.[0];
+    assert(original !== undefined, `${name} is a variant of a command that exists`);
+    return (commandsOf(name) ?? []).map((variant) => [variant, original] as const);
+  }),
+);

@@ -120,12 +120,3 @@ test.each([
 ])("%s is refused", (rules, problem) => {
   expect(() => rulesOf(rules)).toThrow(problem);
 });
-
-test("a denial warns if it leaves sherd's variants of the command allowed", () => {
-  expect(ruleWarnings(["+@all", "-DUMP", "-sync"])).toEqual([
-    expect.stringMatching(/add -sherd.dump -sherd.mdump$/),
-    expect.stringMatching(/add -sherd.snapshot -sherd.archive$/),
-  ]);
-  for (const rules of ["+get -dump", "+@all -restore -sherd.mrestore", "+@all -dump +dump"])
-    expect(ruleWarnings(rules.split(" "))).toEqual([]);
-});

@@ -1,6 +1,6 @@
 import { latin1, USER_NAME_BYTES_MAX } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
-import { commandsOf } from "./known-commands.ts";
+import { commandsOf, ORIGINALS } from "./known-commands.ts";
 import { impliedDenials, isFirstArgumentRule, isRuleName } from "./missing-commands.ts";
 import type { Secrets } from "./secrets.ts";
 
@@ -96,6 +96,7 @@ export class Rules {
     return this.allKeys && this.allChannels && this.#commands.length === 1 && this.#commands[0] === "+@all";
   }
 
+  /** Returns the commands that the rules select, including `deniedVariants`. */
   commands(): Set<CommandSpec> {
     const allowed = new Set<CommandSpec>();
     for (const rule of this.#commands) {
@@ -105,6 +106,21 @@ export class Rules {
       }
     }
     return allowed;
+  }
+
+  /**
+   * Returns those of the `selected` commands that do the work of a Redis command that is not selected. A rule that
+   * grants such a variant by name overrides that, unless a later rule denies the Redis command.
+   */
+  deniedVariants(selected: ReadonlySet<CommandSpec>): CommandSpec[] {
+    const selects = (rule: string, spec: CommandSpec): boolean => commandsOf(rule.slice(1))?.includes(spec) === true;
+    return [...ORIGINALS].flatMap(([variant, original]) => {
+      if (!selected.has(variant) || selected.has(original)) return [];
+      const deciding = this.#commands.findLast((rule) =>
+        rule.startsWith("-") ? selects(rule, original) : !rule.startsWith("+@") && selects(rule, variant),
+      );
+      return deciding?.startsWith("+") === true ? [] : [variant];
+    });
   }
 
   /** The canonical text of these rules, which `read` can parse. */

@@ -1,6 +1,5 @@
 import { Glob } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
-import { commandsOf } from "./known-commands.ts";
 import { impliedDenials, isFirstArgumentRule } from "./missing-commands.ts";
 import { Rules } from "./rules.ts";
 
@@ -38,6 +37,8 @@ export interface User {
   /** SHA-256 hashes, in hex. */
   readonly passwords: readonly string[];
   readonly commands: ReadonlySet<CommandSpec>;
+  /** The commands that the rules select, but that are not in `commands` because of their `variantOf`. */
+  readonly deniedVariants: readonly CommandSpec[];
   /** Undefined if all keys are allowed. */
   readonly keys: readonly KeyPattern[] | undefined;
   /** Undefined if all channels are allowed. */
@@ -53,8 +54,19 @@ export const DEFAULT_USER_RULES = "on nopass ~* &* +@all";
 const UNREADABLE_RULES = "off resetchannels -@all";
 
 /** Parses a stored user. Rules that another version wrote and this version cannot parse disable the user. */
-export function parseUser({ name, rules }: StoredUser): User {
+export const parseUser = (stored: StoredUser): User => userOf(stored, true);
+
+/**
+ * Parses the result of `rulesForScripts`. That text is in the log, and must keep the meaning that it has in every
+ * release. It therefore denies a variant of a Redis command only by a rule that selects the variant itself.
+ */
+export const parseScriptUser = (rules: string): User => userOf({ name: "", rules }, false);
+
+function userOf({ name, rules }: StoredUser, deniesVariants: boolean): User {
   const read = Rules.read(rules) ?? (Rules.read(UNREADABLE_RULES) as Rules);
+  const commands = read.commands();
+  const deniedVariants = deniesVariants ? read.deniedVariants(commands) : [];
+  for (const variant of deniedVariants) commands.delete(variant);
   return {
     name,
     rules,
@@ -62,7 +74,8 @@ export function parseUser({ name, rules }: StoredUser): User {
     enabled: read.enabled,
     nopass: read.nopass,
     passwords: read.passwords,
-    commands: read.commands(),
+    commands,
+    deniedVariants,
     keys: read.allKeys ? undefined : read.keys.map((pattern) => ({ ...pattern, glob: new Glob(pattern.text) })),
     channels: read.allChannels ? undefined : read.channels.map((text) => ({ text, glob: new Glob(text) })),
   };
@@ -121,28 +134,6 @@ export function unsupportedGrant(
 export const withoutUnsupportedGrants = (modifiers: readonly string[]): string[] =>
   joinSelectors(modifiers).flatMap(([, modifier]) => (whyUnsupported(modifier) === undefined ? modifier : []));
 
-/** A denial of one of these commands does not cover sherd's variants, because existing users may rely on those. */
-const VARIANTS: Readonly<Record<string, readonly string[]>> = {
-  dump: ["sherd.dump", "sherd.mdump"],
-  restore: ["sherd.mrestore"],
-  sync: ["sherd.snapshot", "sherd.archive"],
-};
-
-function variantWarnings(modifiers: readonly string[]): string[] {
-  const given = new Set(modifiers.map((modifier) => modifier.toLowerCase()));
-  const denials = Object.entries(VARIANTS).filter(([name]) => given.has(`-${name}`));
-  if (denials.length === 0) return [];
-  const changed = changeRules(undefined, modifiers);
-  if ("problem" in changed) return [];
-  const { commands } = parseUser({ name: "", rules: changed.rules });
-  const isAllowed = (name: string): boolean => commandsOf(name)?.some((spec) => commands.has(spec)) === true;
-  return denials.flatMap(([name, variants]) => {
-    const open = variants.filter((variant) => isAllowed(variant) && !given.has(`+${variant}`));
-    if (isAllowed(name) || open.length === 0) return [];
-    return `-${name} does not cover sherd's variants of that command; to deny them, add -${open.join(" -")}`;
-  });
-}
-
 /** Says where modifiers that `changeRules` has accepted do not do what they seem to. No warning has a password. */
 export function ruleWarnings(modifiers: readonly string[]): string[] {
   const rules = new Set(joinSelectors(modifiers).map(([, modifier]) => modifier.toLowerCase()));
@@ -168,15 +159,15 @@ export function ruleWarnings(modifiers: readonly string[]): string[] {
       `the rules deny commands that sherd lacks, so its equivalents are denied too: ${[...denied].join(" ")}`,
     );
   }
-  return [...warnings, ...variantWarnings(modifiers)];
+  return [...warnings];
 }
 
-/** The user's rules without passwords, for permission checks that run elsewhere. `parseUser` parses them. */
-export const rulesWithoutPasswords = ({ rules }: User): string =>
-  rules
-    .split(" ")
-    .filter((rule) => !rule.startsWith("#") && rule !== "nopass")
-    .join(" ");
+/** The rules by which replicas check the calls of the user's scripts. They have no passwords. */
+export const rulesForScripts = ({ rules, deniedVariants }: User): string =>
+  [
+    ...rules.split(" ").filter((rule) => !rule.startsWith("#") && rule !== "nopass"),
+    ...deniedVariants.filter(({ opcode }) => opcode !== 0).map(({ name }) => `-${name}`),
+  ].join(" ");
 
 /** The data for ACL GETUSER. */
 export function describeUser({ rules }: StoredUser): ReturnType<Rules["describe"]> {

@@ -185,6 +185,11 @@ export interface CommandSpec {
   readonly shownFlags?: readonly string[];
   /** ACL categories in addition to those implied by the family and the flags. Subcommands inherit them. */
   readonly aclCategories: readonly `@${string}`[];
+  /**
+   * For one of sherd's own commands, the name of the Redis command whose work it does. A user who may not run that
+   * command may run this one only if a rule grants it by name. Subcommands inherit this.
+   */
+  readonly variantOf?: string;
   readonly keys: KeyPositions;
   /**
    * Returns all keys of a command whose keys have no fixed positions. It takes precedence over `keys`. COMMAND INFO

@@ -9,7 +9,7 @@ import {
   type Slot,
   utf8Bytes,
 } from "../../base/index.ts";
-import { parseUser, type User } from "../acl/index.ts";
+import { parseScriptUser, type User } from "../acl/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import {
   ALLOW_OOM_FLAG,
@@ -381,7 +381,7 @@ export class ShardScripts implements Scripts {
 
   #userOf(rules: string | undefined): User | undefined {
     if (rules === undefined) return undefined;
-    if (this.#user?.rules !== rules) this.#user = parseUser({ name: "", rules });
+    if (this.#user?.rules !== rules) this.#user = parseScriptUser(rules);
     return this.#user;
   }
 

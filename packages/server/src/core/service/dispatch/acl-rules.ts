@@ -1,4 +1,4 @@
-import { rulesWithoutPasswords, type User } from "../../execution/acl/index.ts";
+import { rulesForScripts, type User } from "../../execution/acl/index.ts";
 import { type CommandSpec, restrictedScript, wholeKeyspace } from "../../execution/commands/index.ts";
 import { type NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf } from "../../replication/cluster/index.ts";
@@ -31,7 +31,7 @@ export function withAclRules(
   const { pagedScans } = clusterSettingsOf(map);
   if (spec === wholeKeyspace.scan) return pagedScans ? { spec: wholeKeyspace.pagedScan, args } : undefined;
   if (user?.unrestricted === false)
-    return restrictedScript(spec, args, rulesWithoutPasswords(user), isReadOnly, pagedScans);
+    return restrictedScript(spec, args, rulesForScripts(user), isReadOnly, pagedScans);
   if (pagedScans) return restrictedScript(spec, args, "", isReadOnly, true);
   return isReadOnly ? restrictedScript(spec, args, UNRESTRICTED, true) : undefined;
 }

@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
 import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../../core/base/index.ts";
-import { rulesWithoutPasswords, type User } from "../../../core/execution/acl/index.ts";
+import { rulesForScripts, type User } from "../../../core/execution/acl/index.ts";
 import { testSecrets } from "../../../core/execution/acl/testing/rules.ts";
 import { errorReply, restrictedScript } from "../../../core/execution/commands/index.ts";
 import type { Request } from "../../../core/node/index.ts";
@@ -117,7 +117,7 @@ test("a script is checked against its user's ACL rules", async () => {
   const [free, restricted] = given as [Request, Request];
   expect(free.args).toHaveLength(3);
   const app = connections.access.authenticate(bytes("app"), bytes("secret")) as User;
-  const script = restrictedScript(free.spec, free.args, rulesWithoutPasswords(app));
+  const script = restrictedScript(free.spec, free.args, rulesForScripts(app));
   expect(restricted.spec).toBe(script.spec);
   expect(restricted.args.map(String)).toEqual(script.args.map(String));
   expect(restricted.spec).not.toBe(free.spec);

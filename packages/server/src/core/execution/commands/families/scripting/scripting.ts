@@ -74,6 +74,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
   },
   {
     name: "sherd.scripts",
+    variantOf: "script|show",
     syntax: "SHERD.SCRIPTS [sha1]",
     summary:
       "Lists the scripts that SCRIPT LOAD has cached, as pairs of SHA-1 and text. One call returns about 1 MiB; " +

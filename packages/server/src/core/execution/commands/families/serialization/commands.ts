@@ -122,6 +122,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
   {
     ...DUMP,
     name: "sherd.dump",
+    variantOf: "dump",
     syntax: "SHERD.DUMP key <REDIS | VALKEY | ANY>",
     summary:
       "Works like DUMP, but encodes the value for the server that will restore it. VALKEY encodes field TTLs in " +
@@ -149,6 +150,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
   },
   {
     name: "sherd.mrestore",
+    variantOf: "restore",
     syntax: "SHERD.MRESTORE <NX | REPLACE> key value [key value ...]",
     summary:
       `Creates up to ${KEYS_MAX} keys from values in the form of SHERD.MDUMP. Returns for each 1 if it was stored, 0 if ` +
@@ -170,6 +172,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
   },
   {
     name: "sherd.mdump",
+    variantOf: "dump",
     syntax: "SHERD.MDUMP key [key ...]",
     summary:
       `Serializes up to ${KEYS_MAX} small strings, hashes, lists, sets and sorted sets with their expiry times. Returns ` +

@@ -7,6 +7,7 @@ const OWN = { since: "", flags: ["admin", "noscript"], repliesAsync: true } as c
 export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
   {
     name: "sherd.snapshot",
+    variantOf: "sync",
     syntax: "SHERD.SNAPSHOT subcommand [argument ...]",
     summary:
       "Takes and reads cluster snapshots: views of all shards at one moment. Used by `sherd export` and `sherd backup`.",
@@ -57,6 +58,7 @@ export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
   },
   {
     name: "sherd.archive",
+    variantOf: "sync",
     syntax: "SHERD.ARCHIVE subcommand [argument ...]",
     summary: "Reads the logs and the rows of this node's replicas. Used by `sherd backup --follow`.",
     since: "",

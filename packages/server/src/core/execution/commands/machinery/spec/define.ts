@@ -20,7 +20,7 @@ export type KeyLayout = Mandatory<"keys"> & Optional<"keysIn" | "numkeysAt" | "k
 
 /** The fields of every command that clients can send. */
 type ClientCommand = Mandatory<"name" | "syntax" | "summary" | "since" | "arity" | "flags"> &
-  Optional<"aclCategories" | "tips">;
+  Optional<"aclCategories" | "variantOf" | "tips">;
 
 /** A command that runs on a shard. If it has the flag "write", it is replicated through the shard's log. */
 export type ShardCommand = ClientCommand &
@@ -130,6 +130,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     flags: fields.flags,
     shownFlags: fields.shownFlags,
     aclCategories: fields.aclCategories ?? [],
+    variantOf: fields.variantOf,
     keys: fields.keys ?? NO_KEYS,
     keysIn: fields.keysIn,
     numkeysAt: fields.numkeysAt,
