@@ -3,6 +3,7 @@ import { array, bulk, integer, OK, type Reply, verbatim } from "../../../executi
 import { channelList, subscriberCounts } from "../../pubsub/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { kill, list, NO_SUCH_CLIENT, pause, unblock } from "./client.ts";
+import { filtersByUser } from "./client-filter.ts";
 
 /** One node's part of a reply, as JSON. Bytes are decoded as latin1. */
 export type Part = number | string | readonly Part[] | { readonly error: string };
@@ -10,6 +11,11 @@ export type Part = number | string | readonly Part[] | { readonly error: string 
 /** A command that every node runs on its own clients. */
 export interface AllNodesCommand {
   readonly hasEffect?: true;
+  /**
+   * Whether these arguments take a user's access away. The command then covers all nodes in every mode and on both
+   * ports, acts on those that it reaches, and succeeds only if it has reached all members.
+   */
+  revokesAccess?(args: readonly Uint8Array[]): boolean;
   /** `caller` is undefined on the other nodes. */
   run(args: readonly Uint8Array[], shared: SharedState, caller?: Client): Reply;
   /** No part is an error. */
@@ -53,6 +59,7 @@ export const ALL_NODES_COMMANDS: ReadonlyMap<string, AllNodesCommand> = new Map(
     "client|list": { run: list, merge: (parts) => verbatim((parts as readonly string[]).join("")) },
     "client|kill": {
       hasEffect: true,
+      revokesAccess: filtersByUser,
       run(args, shared, caller) {
         const reply = kill(args, caller, shared);
         return args.length === 1 ? integer(Number(reply === OK)) : reply;

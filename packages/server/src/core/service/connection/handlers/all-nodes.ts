@@ -15,6 +15,7 @@ import { ALL_NODES_COMMANDS, type AllNodesCommand, type Part, partOf } from "./a
 const QUERIES_IN_FLIGHT_MAX = 4;
 /** With JSON's escapes, the query still fits into a frame. */
 const ARGUMENT_BYTES_MAX = 1024 * 1024;
+const NAMES_SHOWN_MAX = 8;
 
 const ADVICE = "On the cluster port, this command covers only one node";
 const incomplete = (reason: string): string => `Not all clients can be reached: ${reason}. ${ADVICE}`;
@@ -43,12 +44,12 @@ export class AllNodes {
     shared.node.peerClients.answerWith((query) => (Array.isArray(query) ? this.#answer(query) : undefined));
   }
 
-  /** Returns the command's handler for `respPortMode: single`. */
+  /** Returns the command's handler for `respPortMode: single`, and for the calls that `coversInEveryMode`. */
   extend(name: string, local: NodeHandler<Client>): NodeHandler<Client> {
     const command = ALL_NODES_COMMANDS.get(name);
     if (command === undefined) return local;
     return (args, client) => {
-      if (client.isOnClusterPort) return local(args, client);
+      if (client.isOnClusterPort && !this.coversInEveryMode(name, args)) return local(args, client);
       if (client.isInExec) return IN_TRANSACTION;
       if (args.reduce((bytes, arg) => bytes + arg.length, 0) > ARGUMENT_BYTES_MAX) return TOO_LARGE;
       const reply = new AsyncReply(() => void this.#waiting.delete(call));
@@ -58,6 +59,10 @@ export class AllNodes {
       this.#startWaiting();
       return reply;
     };
+  }
+
+  coversInEveryMode(name: string, args: readonly Uint8Array[]): boolean {
+    return ALL_NODES_COMMANDS.get(name)?.revokesAccess?.(args) === true;
   }
 
   #answer(query: readonly unknown[]): Part {
@@ -87,7 +92,7 @@ export class AllNodes {
     const { name, command, args, client } = call;
     const { peerClients, nowMs } = this.#shared.node;
     if (nowMs > call.startByMs) return WAITED_TOO_LONG;
-    const obstacle = peerClients.obstacle();
+    const obstacle = this.coversInEveryMode(name, args) ? undefined : peerClients.obstacle();
     if (obstacle !== undefined) return noEffectError("TRYAGAIN", incomplete(obstacle));
     const reply = command.run(args, this.#shared, client);
     if (reply.type === "error") return reply;
@@ -97,11 +102,14 @@ export class AllNodes {
       call.reply.complete(this.#merge(call, [own, ...(parts as readonly Part[])], silent));
       this.#startWaiting();
     });
-    return isWaiting ? undefined : command.merge([own], args);
+    return isWaiting ? undefined : this.#merge(call, [own], new Set());
   }
 
-  #merge({ command, args }: Call, parts: readonly Part[], [silent]: ReadonlySet<NodeId>): Reply {
+  #merge({ name, command, args }: Call, parts: readonly Part[], silentNodes: ReadonlySet<NodeId>): Reply {
     const { map, peerClients } = this.#shared.node;
+    if (this.coversInEveryMode(name, args) && (parts.length < map.nodes.size || peerClients.obstacle() !== undefined))
+      return this.#missedNodes(silentNodes);
+    const [silent] = silentNodes;
     const obstacle =
       silent === undefined
         ? peerClients.obstacle()
@@ -112,5 +120,19 @@ export class AllNodes {
     }
     const failed = parts.find((part) => typeof part === "object" && "error" in part);
     return failed === undefined ? command.merge(parts, args) : err(failed.error);
+  }
+
+  /** A node without a link has usually stopped, but it may be running behind a partition, with its clients. */
+  #missedNodes(silent: ReadonlySet<NodeId>): Reply {
+    const { node } = this.#shared;
+    const names = [...node.map.nodes.values()]
+      .filter(({ id }) => id !== node.id && (silent.has(id) || !node.isUp(id)))
+      .map(({ name }) => name);
+    const shown = names.slice(0, NAMES_SHOWN_MAX).join(", ") + (names.length > NAMES_SHOWN_MAX ? " and others" : "");
+    return errorReply(
+      "INDETERMINATE",
+      `The user's connections were closed on the nodes that replied, but may remain on ${shown || "a node that is starting or has just lost its link"}. ` +
+        "A stopped node has none. Otherwise repeat the command when all nodes are reachable",
+    );
   }
 }

@@ -18,6 +18,10 @@ export function clientTypeNamed(name: Uint8Array): ClientType | ErrorReply {
 export const clientTypeOf = ({ subscriber }: Client): ClientType =>
   subscriber !== undefined && subscriber.total > 0 ? "pubsub" : "normal";
 
+/** Whether the arguments of CLIENT KILL have the filter USER. */
+export const filtersByUser = (args: readonly Uint8Array[]): boolean =>
+  args.length > 1 && args.some((arg, at) => at % 2 === 0 && word(arg) === "user");
+
 type Test = (client: Client) => boolean;
 
 /** Returns the clients that match the filters of `CLIENT KILL ID 5 TYPE normal SKIPME no ...`, or an error. */
@@ -39,14 +43,14 @@ export function clientsMatching(
       skipMe = choice === "yes";
       continue;
     }
-    const test = testOf(option, value, shared);
+    const test = testOf(option, value, self, shared);
     if (typeof test !== "function") return test;
     tests.push(test);
   }
   return [...shared.all].filter((client) => !(skipMe && client === self) && tests.every((test) => test(client)));
 }
 
-function testOf(option: string, value: Uint8Array, { access, serverInfo }: SharedState): Test | Reply {
+function testOf(option: string, value: Uint8Array, self: Client | undefined, { access, serverInfo }: SharedState): Test | Reply {
   const text = latin1(value);
   switch (option) {
     case "id": {
@@ -63,7 +67,8 @@ function testOf(option: string, value: Uint8Array, { access, serverInfo }: Share
       return (client) => clientTypeOf(client) === type;
     }
     case "user":
-      return access.users.get(text) === undefined
+      // The caller's node has checked the name, and another node may not know a new user yet.
+      return self !== undefined && access.users.get(text) === undefined
         ? err(`No such user '${utf8(value).slice(0, 64)}'`)
         : ({ user }) => (user?.name ?? DEFAULT_USER) === text;
     case "maxage": {

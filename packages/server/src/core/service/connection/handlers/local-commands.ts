@@ -37,7 +37,7 @@ import { syncHandlers } from "./sync.ts";
 const REPORTS = /^(info|role|command|pubsub)\b|\|(get|getuser|list|info|dryrun|slots|shards|nodes|stats)$/;
 
 /** The commands whose own handlers reply according to `respPortMode`. Clients remember such replies. */
-const SHOWS_MODE: ReadonlySet<string> = new Set(["hello", "info", "role", "config|get", "client|id"]);
+const SHOWS_MODE: ReadonlySet<string> = new Set(["hello", "info", "role", "config|get", "config|set", "config|rewrite"]);
 const MODE_UNKNOWN = noEffectError(
   "LOADING",
   "the node has just joined and does not have the cluster's settings yet. Try again",
@@ -94,7 +94,7 @@ export class LocalCommands {
       handlers.set(spec, (args, client) => {
         const mode = serverInfo.respPortMode;
         if (mode === undefined && !client.isOnClusterPort) return MODE_UNKNOWN;
-        return (mode === "single" ? asSingle : handler)(args, client);
+        return (mode === "single" || allNodes.coversInEveryMode(spec.name, args) ? asSingle : handler)(args, client);
       });
     }
     this.#handlers = handlers;

@@ -72,7 +72,7 @@ const HANDLING: Readonly<Record<StateName, Handling>> = {
   subscriber: "disconnects",
   inbox: "disconnects",
 
-  // The tracking client is told that its redirection is broken.
+  // The tracking client is told that its redirection is broken, or is disconnected.
   isRedirectTarget: "connection",
   // These only spare a connection at a demotion, and the proxy hides its loss.
   sparedUpTo: "connection",

@@ -75,7 +75,6 @@ export interface ClientUsage {
 export abstract class Client implements RequestOwner, PubSubClient, TrackingClient {
   readonly id: number;
   /** The id that clients see. `id` stays a small integer, which requests can carry without an allocation. */
-  #publicId: number | undefined;
   /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
   redirect: boolean;
   /** The client connected to the cluster port, where `redirect` is the default. */
@@ -205,10 +204,9 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     return this.isReadOnly && this.tracker?.tracksCommand !== true && this.transaction?.hasWatchOnLeader !== true;
   }
 
-  /** It is chosen at its first use, because a client may connect before the node knows its `respPortMode`. */
+  /** The id that clients see. Unlike `id`, it is unique in the cluster. */
   get publicId(): number {
-    this.#publicId ??= this.#server.publicIdOffset + this.id;
-    return this.#publicId;
+    return this.#server.publicIdOffset + this.id;
   }
 
   get countsAllNodes(): boolean {

@@ -69,11 +69,8 @@ export class SharedState {
   readonly dispatcher: Dispatcher;
   readonly indexes: Indexes;
   readonly serverInfo: ServerInfo;
-  /**
-   * With `respPortMode: single`, a client's id must not name another client on another node. Each process therefore
-   * counts from a random 48-bit number.
-   */
-  #singleIdOffset: number | undefined;
+  /** A client's id must not name another client on another node, so each process counts from a random 48-bit number. */
+  readonly publicIdOffset: number;
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
@@ -111,6 +108,7 @@ export class SharedState {
     this.node = node;
     this.commandEvents = new CommandEvents(node);
     this.serverInfo = withClusterDefaults(serverInfo, node);
+    this.publicIdOffset = serverInfo.secrets.randomBytes(6).reduce((sum, byte) => sum * 256 + byte, 0);
     this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
@@ -139,12 +137,6 @@ export class SharedState {
     return client.orderedPipelines ?? client.proxyOrder ?? pipelineOrderOf(this.node.map);
   }
 
-  get publicIdOffset(): number {
-    if (this.serverInfo.respPortMode !== "single") return 0;
-    this.#singleIdOffset ??= this.serverInfo.secrets.randomBytes(6).reduce((sum, byte) => sum * 256 + byte, 0);
-    return this.#singleIdOffset;
-  }
-
   get replyMemory(): ReplyMemory {
     return this.node.admission.replies;
   }
@@ -167,10 +159,7 @@ export class SharedState {
   }
 
   clientById(publicId: number): Client | undefined {
-    // A client keeps its id when the mode changes.
-    return [this.#singleIdOffset ?? 0, 0]
-      .map((offset) => this.clients.get(publicId - offset))
-      .find((client) => client?.publicId === publicId);
+    return this.clients.get(publicId - this.publicIdOffset);
   }
 
   proxiedClient(id: number, token: string): Client | undefined {
@@ -181,6 +170,16 @@ export class SharedState {
   remove(client: Client): void {
     this.clients.delete(client.id);
     this.proxies.onClose(client);
+    if (client.isRedirectTarget && client.proxyToken !== undefined) this.#closeRedirectingTo(client);
+  }
+
+  /**
+   * A proxy may replace a connection without telling its client, which then waits for invalidations under a new id.
+   * RESP2 has no message for a broken redirection, so only a disconnect makes the tracking client drop its cache.
+   */
+  #closeRedirectingTo(target: Client): void {
+    for (const client of this.clients.values())
+      if (client.resp === 2 && client.tracker?.options.redirect === target) client.kill();
   }
 
   /** Schedules the client to run once at the end of this event-loop iteration. */
