@@ -9,6 +9,7 @@ import { LAGGING_REPLICA, playLaggingReplica } from "./lagging-replica/index.ts"
 import { LEADER_RETURN, playLeaderReturn } from "./leader-return/index.ts";
 import { LOST_QUORUM, playLostQuorum } from "./lost-quorum/index.ts";
 import { GROWTH, MACHINES, playGrowth, playMachines, playReplicaCount, REPLICA_COUNT } from "./machines/index.ts";
+import { MAP_EDITS, playMapEdits } from "./map-edits.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
@@ -46,6 +47,7 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
   [LEADER_RETURN]: playLeaderReturn,
   [LOST_QUORUM]: playLostQuorum,
   [MACHINES]: playMachines,
+  [MAP_EDITS]: playMapEdits,
   [MISMATCH]: playMismatch,
   [OLD_COPY]: playOldCopy,
   [POOR_LINKS]: playPoorLinks,

@@ -362,6 +362,9 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   "subscriber-counts": scripted(
     "scripts count subscribers who come and go, while a node is late or the coordinator fails",
   ),
+  "map-edits": scripted(
+    "the reply to a change of users or settings is lost, and another operator takes the change back",
+  ),
   preset: scripted("a cluster is created with a preset, and a node joins it, restarts and is cut off"),
   "poor-links": scripted(
     "links flap, lose packets or are slow, and only a node that is worse off than the others must stop leading",

@@ -42,6 +42,7 @@ import { MembershipMarker } from "./membership-marker.ts";
 import type { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
+import { recordParameterVersions } from "./parameter-versions.ts";
 import { RescueWatch } from "./rescue.ts";
 import { SetupWatch } from "./setup-watch.ts";
 import { delayStop } from "./stop-delay.ts";
@@ -72,6 +73,7 @@ interface Parts {
   readonly peers: Peers;
   readonly node: Node;
   readonly memory: MemoryController;
+  readonly parameterVersions: ReadonlyMap<string, number>;
 }
 
 /** Assembles a node from core, platform and front. On failure it releases everything that it opened, and rejects. */
@@ -89,7 +91,15 @@ export const startNode: StartNode = async (config) => {
     const setup = new SetupWatch(config, parts.node, parts.tls);
     const exposed = { ...config, reliesOnPasswords: await reliesOnPasswords(config) };
     const node = new ComposedNode(parts, setup, watchUsers(exposed, parts), cleanup);
-    const fronts = await openFronts(exposed, parts.node, parts.tls, parts.memory, parts.env.eventLog, compaction);
+    const fronts = await openFronts(
+      exposed,
+      parts.node,
+      parts.tls,
+      parts.memory,
+      parts.env.eventLog,
+      compaction,
+      parts.parameterVersions,
+    );
     cleanup.add("the client ports", () => fronts.close());
     parts.node.components.collector.setup = () => setup.status(fronts.access);
     return node;
@@ -146,6 +156,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   cleanup.add("the peer port", () => network.close());
   const config = await joinOrBootstrap(given, envOf("peer", env), network);
   const map = usersOf(config.plan);
+  const parameterVersions = recordParameterVersions(disk, config.parameters ?? [], map.version);
   const events = new EventForwarder(fatal, config, disk);
   const path = join(config.dataDirectory, "store");
   const engine = await openLevelEngine(env, { path, operationTable, ...engineLimits(config.budget) });
@@ -181,7 +192,22 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft, node }, tls);
   recordStart(env.eventLog, config.name, config.bootCounter);
   cleanup.add("the event of the stop", () => recordStop(env.eventLog, config.name));
-  return { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };
+  return {
+    config,
+    env,
+    scheduler,
+    tls,
+    disk,
+    network,
+    log,
+    engine,
+    store,
+    raft,
+    peers,
+    node,
+    memory,
+    parameterVersions,
+  };
 }
 
 /** The permit goes first, so that no crash leaves it beside data. */
@@ -231,7 +257,7 @@ function flushStore(store: Store, scheduler: IterationScheduler): Promise<void> 
 }
 
 async function openNodeOn(
-  parts: Omit<Parts, "scheduler" | "engine" | "peers" | "node" | "memory"> & {
+  parts: Omit<Parts, "parameterVersions" | "scheduler" | "engine" | "peers" | "node" | "memory"> & {
     readonly events: EventForwarder;
     readonly operationTable: OperationTable;
     readonly bootstrapped: boolean;

@@ -91,6 +91,7 @@ export async function openFronts(
   budgetUse: BudgetUse,
   eventLog: EventLog,
   controlFullCompaction: FullCompactionControl,
+  parameterVersions: ReadonlyMap<string, number>,
 ): Promise<Fronts> {
   const { addresses, logger, budget, furtherListenHosts: furtherHosts = [] } = config;
   const { clientsMax, socketLimit, httpLimit, onError } = connectionLimits(config);
@@ -107,6 +108,7 @@ export async function openFronts(
   const connections: Connections = new Connections(node, {
     ...configuredServerInfo(config),
     reliesOnPasswords: config.reliesOnPasswords,
+    parameterVersions,
     clientsMax,
     transfers,
     controlFullCompaction,

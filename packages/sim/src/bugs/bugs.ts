@@ -37,6 +37,7 @@ import {
   voteForgotten,
 } from "./log-bugs.ts";
 import { machineBugs } from "./machine-bugs.ts";
+import { mapEditBugs } from "./map-edit-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
 import { modelBugs } from "./model-bugs.ts";
 import { moveBugs } from "./move-bugs.ts";
@@ -479,6 +480,7 @@ export const bugs: readonly Bug[] = [
   ...applyingBugs,
   ...idleWorkerBugs,
   ...memberBugs,
+  ...mapEditBugs,
   ...modelBugs,
   ...retryBugs,
   ...archiveBugs,

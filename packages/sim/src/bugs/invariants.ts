@@ -25,6 +25,7 @@ export const INVARIANTS = [
   "a new subscriber gets a script's message or sees its writes",
   "a node serves clients only with the cluster's settings",
   "every cluster gets the safe settings",
+  "an edit of the cluster map takes effect at most once",
   "a script counts the subscribers of all nodes",
   "a script that counts subscribers soon skips its shard",
   "a script that counts too many channels fails without effect",

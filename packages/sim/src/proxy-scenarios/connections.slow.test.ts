@@ -207,7 +207,7 @@ test("inline commands, QUIT and refused commands work as on a node", () => {
 test("clients beyond the proxy's limit or that of all nodes are refused at once", () => {
   const { run, site, client } = start({ clientsMax: 2 });
   client.ask("PING");
-  for (const host of site.hosts) site.direct(host).ask("CONFIG SET maxclients 1");
+  site.direct().ask("CONFIG SET maxclients 1");
   const second = run.connect();
   expect(run.connect().events).toBeUndefined();
   expect([second.take(1), second.isClosed]).toEqual([["-ERR max number of clients reached"], true]);

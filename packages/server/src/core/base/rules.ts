@@ -365,6 +365,9 @@ const FIRST_LEVELS = {
   // Level 10: the whole keyspace
   /** Shards have views of their keys, with which KEYS and DBSIZE see one moment. */
   hasKeyViews: 10,
+  // Level 10: the RESP port as a single server
+  /** The cluster map stores the parameters of CONFIG SET, and nodes run CONFIG RESETSTAT for each other. */
+  sharesNodeParameters: 10,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

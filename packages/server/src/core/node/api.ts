@@ -14,7 +14,7 @@ import {
   WriteBudgets,
 } from "../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
-import type { ChangeComparison, ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
+import type { ChangeComparison, ClusterMap, ClusterSettings, ParameterValues } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
@@ -168,9 +168,14 @@ export interface NodeApi {
   /**
    * Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. Turning
    * `readOnly` off ends a standby. Unless the caller `isStandbyWriter`, that deletes the follower's checkpoint, and is
-   * refused during a load.
+   * refused during a load. The same edit stores the `parameters`, which `requestLimits.rules` must allow.
    */
-  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void, isStandbyWriter?: boolean): void;
+  changeSettings(
+    settings: Partial<ClusterSettings>,
+    complete: (reply: Reply) => void,
+    isStandbyWriter?: boolean,
+    parameters?: ParameterValues,
+  ): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
   readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "checkDemotion" | "demote">;

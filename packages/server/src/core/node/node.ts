@@ -31,6 +31,7 @@ import {
   type ClusterMap,
   type ClusterSettings,
   coordinatorOf,
+  type ParameterValues,
   shardInfoOf,
   storableSettings,
 } from "../replication/cluster/index.ts";
@@ -278,17 +279,25 @@ export class Node implements NodeApi {
     for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
   }
 
-  changeSettings(given: Partial<ClusterSettings>, complete: (reply: Reply) => void, isStandbyWriter = false): void {
+  changeSettings(
+    given: Partial<ClusterSettings>,
+    complete: (reply: Reply) => void,
+    isStandbyWriter = false,
+    parameters?: ParameterValues,
+  ): void {
     const settings = storableSettings(given, clusterRules(this.components));
     if (typeof settings === "string") return complete(err(new SherdError("SHERD_LEVEL_NOT_YET", settings).message));
     const { readOnly, ...others } = settings;
-    if (readOnly === false) return this.readOnly.allowWrites(others, isStandbyWriter, complete);
-    this.components.mapChanges.changeSettings(settings, (reply) => {
+    if (readOnly === false)
+      return this.readOnly.allowWrites({ settings: others, parameters }, isStandbyWriter, complete);
+    const mayBeStored = (): boolean => clusterRules(this.components).sharesNodeParameters;
+    const onReply = (reply: Reply): void => {
       // Send the new map to all nodes before the client gets its reply. No message overtakes a map, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
       if (reply === OK) this.#sendMapToPeers();
       complete(reply);
-    });
+    };
+    this.components.mapChanges.changeSettings(settings, onReply, parameters && { values: parameters, mayBeStored });
   }
 
   changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {

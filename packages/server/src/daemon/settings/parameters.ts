@@ -1,4 +1,4 @@
-/** The parameters that CONFIG SET changes only until a restart. `table.ts` derives a startup setting from each. */
+/** The parameters of a node that CONFIG SET changes. `table.ts` derives a startup setting from each. */
 import { type LiveSetting, Settings } from "../../core/service/admin/settings/index.ts";
 import type { ParameterValues } from "./values.ts";
 

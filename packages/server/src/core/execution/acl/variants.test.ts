@@ -39,7 +39,8 @@ describe.each(OWN.filter(({ variantOf }) => variantOf !== undefined))("$name, a 
     expect(verdicts(userWith(rules), variant)).toEqual([true]);
   });
 
-  test.runIf(variant.opcode !== 0)("is denied to scripts, but logged rules keep their meaning", () => {
+  if (variant.flags.includes("noscript") || variant.subcommands !== undefined) return;
+  test("is denied to scripts, but logged rules keep their meaning", () => {
     const user = userWith(`+@all -${variantOf}`);
     expect(verdicts(parseScriptUser(rulesForScripts(user)), variant)).toEqual([false]);
     expect(verdicts(parseScriptUser(user.rules), variant)).toEqual([true]);

@@ -13,13 +13,7 @@ import {
   type Reply,
   SET_FENCE,
 } from "../../execution/commands/index.ts";
-import {
-  type ClusterMap,
-  type ClusterSettings,
-  coordinatorOf,
-  type MapEdit,
-  type RespEndpoint,
-} from "../../replication/cluster/index.ts";
+import { type ClusterMap, coordinatorOf, type MapEdit, type RespEndpoint } from "../../replication/cluster/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { MapChanges } from "../cluster-map/map-changes.ts";
@@ -64,6 +58,8 @@ interface SwitchDependencies {
   readonly rules: Rules;
   sendMapToPeers(): void;
 }
+
+type OtherSettings = Pick<MapEdit, "settings" | "parameters">;
 
 interface RoutingNode {
   coordinate(request: Request): void;
@@ -149,7 +145,8 @@ export class ReadOnlySwitch {
    * during a load, which includes the follower's setup, when no checkpoint exists whose deletion would fence it. A
    * promotion has checked the data and fenced the follower itself, and keeps the checkpoint in case it is repeated.
    */
-  allowWrites(others: Partial<ClusterSettings>, isPromotion: boolean, done: Done): void {
+  allowWrites(others: OtherSettings, isPromotion: boolean, done: Done): void {
+    if (others.parameters !== undefined && !this.#deps.rules.sharesNodeParameters) return done(STARTING);
     let found: ClusterMap["standby"];
     // An edit that changes nothing is a linearizable read of the map.
     const read = ({ standby }: ClusterMap): undefined => {
@@ -180,10 +177,10 @@ export class ReadOnlySwitch {
   }
 
   /** `releasedLoad` is the `loadVersion` of the standby that has been released. A later load has a new checkpoint. */
-  #open(others: Partial<ClusterSettings>, releasedLoad: number | undefined, done: Done): void {
+  #open(others: OtherSettings, releasedLoad: number | undefined, done: Done): void {
     const edit = ({ standby }: ClusterMap): MapEdit | string =>
       standby === undefined || standby.loadVersion === releasedLoad
-        ? { settings: { ...others, readOnly: false }, standby: null }
+        ? { ...others, settings: { ...others.settings, readOnly: false }, standby: null }
         : LOADED_AGAIN;
     this.#change(edit, false, done, () => done(OK));
   }

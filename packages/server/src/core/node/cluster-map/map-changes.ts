@@ -29,6 +29,7 @@ import type { LocalMap } from "./local-map.ts";
 import {
   type ChangeMembers,
   OperatorChanges,
+  type ParametersChange,
   type ReshardCompletion,
   type ReshardRequest,
 } from "./operator-changes.ts";
@@ -87,8 +88,12 @@ export class MapChanges {
     this.#operatorChanges.change(make, complete);
   }
 
-  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
-    this.#operatorChanges.changeSettings(settings, complete);
+  changeSettings(
+    settings: Partial<ClusterSettings>,
+    complete: (reply: Reply) => void,
+    parameters?: ParametersChange,
+  ): void {
+    this.#operatorChanges.changeSettings(settings, complete, parameters);
   }
 
   recordBackup(atMs: number, complete: (reply: Reply) => void): void {

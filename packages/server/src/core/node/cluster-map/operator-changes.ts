@@ -21,10 +21,12 @@ import {
   type MapEdit,
   type MembersChange,
   MembershipDraft,
+  type ParameterValues,
   planReshard,
   type ReshardOrder,
   type SlotMove,
   unsetSafeSettings,
+  wereSetAfter,
 } from "../../replication/cluster/index.ts";
 
 /** The maximum number of changes that can be pending on one node. */
@@ -42,6 +44,12 @@ export interface ReshardRequest {
   readonly bytesPerSecond?: number | undefined;
   /** Only plan the moves. */
   readonly isDryRun?: boolean;
+}
+
+export interface ParametersChange {
+  readonly values: ParameterValues;
+  /** Whether the format level allows the change yet. The caller expects that level, so the change waits for it. */
+  mayBeStored(): boolean;
 }
 
 /** If the reply is OK, `moves` has the ranges that are still to move. */
@@ -65,9 +73,9 @@ export interface MetaGroupClient {
 
 /**
  * Computes a change from the current map. Returns a function that proposes the change, or the final reply if the change
- * is unnecessary or impossible.
+ * is unnecessary or impossible, or undefined if it is to be computed again later.
  */
-type Plan = (map: ClusterMap) => Reply | ((listener: ProposalListener) => void);
+type Plan = (map: ClusterMap) => Reply | ((listener: ProposalListener) => void) | undefined;
 
 interface PendingChange {
   plan: Plan;
@@ -85,7 +93,7 @@ const TOO_MANY: ErrorReply = err(
 );
 const UNKNOWN: ErrorReply = errorReply(
   "INDETERMINATE",
-  "the change of the cluster map was not confirmed and may or may not take effect; it is safe to repeat it",
+  "the change of the cluster map was not confirmed and may or may not take effect; check the result before you repeat it",
 );
 const NOT_UPGRADED: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "The settings of the cluster need format level 3.").message,
@@ -107,6 +115,10 @@ const CANNOT_MOVE: ErrorReply = err(
  *    wrongly show the change as unnecessary or impossible.
  * 2. Compute the change from the local map, and propose it as a compare-and-set.
  * 3. If another change came first, wait for the newer map and repeat step 2.
+ *
+ * A change takes effect at most once. If a reply was lost, the change that came first may have been this one, and a
+ * second proposal could undo a later change. It then succeeds if the newer map needs no edit, and is INDETERMINATE
+ * otherwise.
  */
 export class OperatorChanges {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -133,15 +145,25 @@ export class OperatorChanges {
   }
 
   /** Completes with OK once this node's map has the settings, or with an error, within REQUEST_MS_MAX. */
-  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+  changeSettings(
+    settings: Partial<ClusterSettings>,
+    complete: (reply: Reply) => void,
+    parameters?: ParametersChange,
+  ): void {
+    let firstVersion: number | undefined;
     const plan: Plan = (map) => {
+      if (parameters !== undefined && (coordinatorOf(map) === undefined || !parameters.mayBeStored())) return undefined;
+      firstVersion ??= map.version;
+      // A parameter is set again even if it has the value, because single nodes may have replaced that since.
+      const hasParameters = wereSetAfter(map.parameters, parameters?.values ?? {}, firstVersion);
       const current = clusterSettingsOf(map);
       const fields = Object.keys(settings) as (keyof ClusterSettings)[];
       // An operator's choice is stored even if it is the present value, or the upgrade would replace it.
       const unset = coordinatorOf(map) === undefined ? {} : unsetSafeSettings(map);
-      if (fields.every((field) => settings[field] === current[field] && !(field in unset))) return OK;
+      if (hasParameters && fields.every((field) => settings[field] === current[field] && !(field in unset))) return OK;
       if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
-      return (on) => this.#metaGroup.proposeEdit({ expected: map.version, settings }, on);
+      return (on) =>
+        this.#metaGroup.proposeEdit({ expected: map.version, settings, parameters: parameters?.values }, on);
     };
     this.#start(plan, true, complete);
   }
@@ -228,7 +250,12 @@ export class OperatorChanges {
   #attempt(pending: PendingChange): void {
     pending.awaitedVersion = undefined;
     const plan = pending.plan(this.#map.current);
+    if (plan === undefined) {
+      pending.awaitedVersion = this.#map.current.version;
+      return;
+    }
     if (typeof plan !== "function") return this.#finish(pending, plan);
+    if (pending.outcome.mayHaveTakenEffect) return this.#finish(pending, UNKNOWN);
     const complete = (reply: Reply): void => {
       pending.outcome.onReply(reply);
       if (reply.type === "error" && reply.kind === MAP_CONFLICT) this.#waitForVersion(pending, Number(reply.text));

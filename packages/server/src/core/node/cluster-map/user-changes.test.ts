@@ -130,8 +130,7 @@ test("an error is definite only if the change was sent once", () => {
   expect(twice).toMatchObject([{ kind: "INDETERMINATE" }]);
 });
 
-test("a change that was sent twice is never reported as not applied", () => {
-  const down: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
+test("a change that was sent twice is neither proposed again nor reported as not applied", () => {
   const conflictAfterTwo = (change: ChangeUsers): { world: World; replies: Reply[] } => {
     const world = new World();
     const replies = world.change(change);
@@ -143,8 +142,9 @@ test("a change that was sent twice is never reported as not applied", () => {
   const onlyOnce: ChangeUsers = (users) => (users.length > 0 ? err("it is there") : [user("a")]);
   expect(conflictAfterTwo(onlyOnce).replies).toMatchObject([{ kind: "INDETERMINATE" }]);
   const { world, replies } = conflictAfterTwo(add("b"));
-  world.proposed[1]?.complete(down);
+  expect(world.proposed).toHaveLength(1);
   expect(replies).toMatchObject([{ kind: "INDETERMINATE" }]);
+  expect(conflictAfterTwo(() => [user("a")]).replies).toEqual(OK);
 });
 
 test("on a timeout, a committed change succeeds and one that was never applied fails", () => {

@@ -60,11 +60,21 @@ const UNKNOWN: ErrorReply = errorReply(
 );
 const NOT_DONE: Reply = noEffectError("CLUSTERDOWN", "The ACL change timed out and had no effect");
 
+/** The order of the users has no meaning. */
+function areSame(some: readonly UserInfo[], others: readonly UserInfo[]): boolean {
+  const rulesOf = new Map(others.map(({ name, rules }) => [name, rules]));
+  return some.length === others.length && some.every(({ name, rules }) => rulesOf.get(name) === rules);
+}
+
 /**
  * Runs the changes of users that are requested on this node, one at a time, with optimistic concurrency control. A
  * change is computed from the local copy of the users, and takes effect only if that version is still current.
  * Otherwise the newer version is fetched and the change is computed again. The reply is delayed until the local map has
  * the result, so that the client reads its own write.
+ *
+ * A change takes effect at most once. If a reply was lost, the newer version may already include the change, and a
+ * second proposal could undo a revocation that came after it. The change then succeeds if it would leave the newer
+ * version as it is, and is INDETERMINATE otherwise.
  */
 export class UserChanges {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -118,6 +128,7 @@ export class UserChanges {
     const { users } = this.#map.current;
     const list = first.change(users?.list ?? []);
     if ("kind" in list) return this.#finish(list);
+    if (first.outcome.mayHaveTakenEffect) return this.#finish(areSame(list, users?.list ?? []) ? OK : UNKNOWN);
     const problem = usersProblem(list);
     if (problem !== undefined) return this.#finish(err(problem));
     first.outcome.onSent();

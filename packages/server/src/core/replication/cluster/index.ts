@@ -104,6 +104,13 @@ export {
 } from "./operator-commands.ts";
 export { isOtherSite, OTHER_SITE_NODES_MAX, type RespEndpoint } from "./other-site.ts";
 export { OUTDATED } from "./outdated.ts";
+export {
+  areStoredParameters,
+  type ParameterValues,
+  type StoredParameter,
+  type StoredParameters,
+  wereSetAfter,
+} from "./parameters.ts";
 export { placeGroups } from "./placement.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";

@@ -6,6 +6,7 @@ import { type Check, isCount, isText, listOf, objectWith, optional } from "./jso
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
 import { isMembership } from "./membership.ts";
 import { isOtherSite } from "./other-site.ts";
+import { areStoredParameters } from "./parameters.ts";
 import { areSettings } from "./settings.ts";
 import type { ClusterMap, ShardInfo } from "./types.ts";
 import { isUserList } from "./users.ts";
@@ -74,7 +75,7 @@ const PARTS: Readonly<Record<string, Check>> = {
   members: objectWith({ membership: optional(isMembership) }),
   mismatches: objectWith({ comparison: optional(isComparisonRecord) }),
   "a demotion": objectWith({ demotedAt: optional(isCount), otherSite: optional(isOtherSite) }),
-  settings: objectWith({ settings: optional(areSettings) }),
+  settings: objectWith({ settings: optional(areSettings), parameters: optional(areStoredParameters) }),
   "skipped commands": objectWith({ skips: optional(areSkips) }),
   "a recovery": objectWith({
     recovery: optional(

@@ -17,6 +17,7 @@ import type { GroupKind } from "./loads.ts";
 import { areSkips, isComparisonRecord } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { isOtherSite, type RespEndpoint } from "./other-site.ts";
+import { areParameterValues, type ParameterValues, withParameters } from "./parameters.ts";
 import { placeGroups } from "./placement.ts";
 import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
@@ -60,6 +61,8 @@ export interface MapEdit {
   readonly removeShard?: GroupId;
   /** Replaces the values of these settings, and keeps the others. */
   readonly settings?: Partial<ClusterSettings>;
+  /** Sets these parameters of all nodes, and keeps the others. It needs format level 10. */
+  readonly parameters?: ParameterValues | undefined;
   /** Replaces the list of skipped commands. */
   readonly skips?: readonly CommandSkip[];
   /** Records a backup. */
@@ -135,6 +138,7 @@ export function editMap(
     ...(settings?.readOnly === false && map.demotedAt !== undefined && { demotedAt: undefined, otherSite: undefined }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
+    ...(edit.parameters !== undefined && { parameters: withParameters(map.parameters, edit.parameters, version) }),
   };
 }
 
@@ -204,6 +208,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
   if ("standby" in plain && plain.standby !== null && !isStandby(Object(plain.standby))) return undefined;
   if ("demote" in plain && plain.demote !== true) return undefined;
   if ("otherSite" in plain && !isOtherSite(plain.otherSite)) return undefined;
+  if ("parameters" in plain && !areParameterValues(plain.parameters)) return undefined;
   if ("skips" in plain && !areSkips(plain.skips)) return undefined;
   if ("comparison" in plain && !isComparisonRecord(plain.comparison)) return undefined;
   if (!Number.isSafeInteger(lastBackupAtMs) || !areArchives(archives ?? [])) return undefined;

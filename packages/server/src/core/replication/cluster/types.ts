@@ -11,6 +11,7 @@ import type {
 } from "../../base/index.ts";
 import type { ComparisonRecord } from "./comparison.ts";
 import type { RespEndpoint } from "./other-site.ts";
+import type { StoredParameters } from "./parameters.ts";
 import type { ClusterSettings } from "./settings.ts";
 
 /** The addresses of a node. `host` is the host name or IP address that clients should use. */
@@ -226,6 +227,8 @@ export interface ClusterMap {
   readonly coordinator?: GroupId | undefined;
   /** The settings that differ from their defaults, or were set explicitly. Read them with `clusterSettingsOf`. */
   readonly settings?: Partial<ClusterSettings> | undefined;
+  /** The parameters of the nodes that CONFIG SET has changed for all of them. It needs format level 10. */
+  readonly parameters?: StoredParameters | undefined;
   /**
    * The current owner of every slot, and its owner when the cluster was created. Both fields are undefined until the
    * first slot has moved. Read them with `layoutOf` and `firstLayoutOf`.

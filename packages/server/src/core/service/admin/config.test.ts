@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { requestLimitsAt } from "../../base/index.ts";
 import { world } from "../connection/testing/world.ts";
 import { SLOWLOG_LENGTH_MAX } from "../statistics/command-log.ts";
 import { CONNECTIONS_MAX } from "./settings/settings.ts";
@@ -126,4 +127,57 @@ test("CONFIG REWRITE and HELP", () => {
   expect(client.ask("CONFIG", "REWRITE")).toMatch(/into its configuration file: .*tcpKeepalive: 17/);
   expect(client.ask("CONFIG", "HELP")).toContain("RESETSTAT");
   expect(client.ask("CONFIG", "foo")).toBe("-ERR unknown subcommand 'foo'. Try CONFIG HELP.");
+});
+
+const SINGLE = { respPortMode: "single" } as const;
+
+test("a single server stores each parameter under one name, in its normal form", () => {
+  const { client, node } = world({}, SINGLE);
+  const given = ["commandlog-slow-execution-max-len", "5", "HASH-MAX-ZIPLIST-VALUE", "1kb", "appendonly", "yes"];
+  expect(client.ask("CONFIG", "SET", ...given, "read-leases", "yes")).toBe("OK");
+  const { version, parameters, settings } = node.map;
+  expect(settings?.readLeases).toBe(true);
+  expect(parameters).toEqual({
+    "slowlog-max-len": { value: "5", version },
+    "hash-max-listpack-value": { value: "1024", version },
+  });
+});
+
+test.each([
+  { startedAt: 0, timeout: "600", warning: "replaces this node's startup setting of 300" },
+  { startedAt: 6, timeout: "600", warning: "replaces this node's startup setting of 300" },
+  { startedAt: 7, timeout: "300", warning: "startup setting of 300 is newer" },
+])(
+  "a startup setting from map $startedAt and a CONFIG SET in map 7 give $timeout",
+  ({ startedAt, timeout, warning }) => {
+    const startup = { parameters: [["timeout", "300"]] as const, parameterVersions: new Map([["timeout", startedAt]]) };
+    const { client, node } = world({}, { ...SINGLE, ...startup });
+    const warn = vi.spyOn(node, "warnRateLimited");
+    node.map = { ...node.map, version: 7, parameters: { timeout: { value: "600", version: 7 } } };
+    node.hearOfMap();
+    expect(client.ask("CONFIG", "GET", "timeout")).toEqual(["timeout", timeout]);
+    expect(warn.mock.calls.map(([, text]) => text)).toEqual([expect.stringContaining(warning)]);
+    client.ask("CONFIG", "SET", "timeout", "600");
+    expect(client.ask("CONFIG", "GET", "timeout")).toEqual(["timeout", "600"]);
+  },
+);
+
+test("a node caps a stored maxclients, and skips a parameter of a later release", () => {
+  const { client, node } = world({}, { ...SINGLE, clientsMax: 100 });
+  const warn = vi.spyOn(node, "warnRateLimited");
+  const parameters = { maxclients: { value: "5000", version: 7 }, later: { value: "1", version: 7 } };
+  node.map = { ...node.map, parameters };
+  node.hearOfMap();
+  expect(client.ask("CONFIG", "GET", "maxclients", "later")).toEqual(["maxclients", "100"]);
+  expect(warn).toHaveBeenCalledTimes(2);
+});
+
+test("below format level 10, a single server sets one node and warns", () => {
+  const { client, node } = world({}, SINGLE);
+  const warn = vi.spyOn(node, "warnRateLimited");
+  node.requestLimits = requestLimitsAt(9);
+  expect(client.ask("CONFIG", "SET", "timeout", "600")).toBe("OK");
+  expect([client.ask("CONFIG", "GET", "timeout"), node.map.parameters]).toEqual([["timeout", "600"], undefined]);
+  expect(warn.mock.calls[0]?.[1]).toContain("only this node");
+  expect(client.ask("CONFIG", "REWRITE")).toContain("timeout: 600");
 });

@@ -10,10 +10,12 @@ import {
   SYNTAX_ERROR,
 } from "../../execution/commands/index.ts";
 import { clusterSettingsOf, formatClusterSettings } from "../../replication/cluster/index.ts";
-import { type AdminSources, type Caller, modeFor } from "./sources.ts";
+import { type AdminSources, type Caller, modeFor, seesSingleServer } from "./sources.ts";
 
 /** Patterns are truncated to this length. No useful pattern for a setting's name is longer. */
 const PATTERN_LENGTH_MAX = 128;
+/** CONFIG SET waits this long for a connected node to confirm the new map. A slower one applies it when it recovers. */
+const CONFIRMATION_MS_MAX = 2_000;
 
 export const namePattern = (pattern: Uint8Array): Glob =>
   new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
@@ -43,7 +45,12 @@ function get(args: readonly Uint8Array[], caller: Caller, { settings, node, serv
   return { type: "map", entries: found };
 }
 
-function set(args: readonly Uint8Array[], caller: Caller, { settings, slow, node }: AdminSources): Reply | AsyncReply {
+/** Whether the parameters that this client sets are stored for all nodes. */
+const setsAllNodes = (caller: Caller, { serverInfo, node }: AdminSources): boolean =>
+  seesSingleServer(caller, serverInfo) && node.requestLimits.rules.sharesNodeParameters;
+
+function set(args: readonly Uint8Array[], caller: Caller, sources: AdminSources): Reply | AsyncReply {
+  const { settings, clusterParameters, slow, node, serverInfo } = sources;
   if (args.length % 2 === 1) return SYNTAX_ERROR;
   const pairs: [string, string][] = [];
   for (let at = 0; at < args.length; at += 2) {
@@ -51,16 +58,36 @@ function set(args: readonly Uint8Array[], caller: Caller, { settings, slow, node
   }
   const change = settings.prepare(pairs, isUpgraded(node));
   if (typeof change === "string") return err(change);
+  const parameters = setsAllNodes(caller, sources) ? change.parameters : undefined;
   const applyLocally = (): Reply => {
     for (const apply of change.local) apply();
     slow.trimLogs();
+    if (change.parameters !== undefined && seesSingleServer(caller, serverInfo))
+      node.warnRateLimited("config-set", ONLY_THIS_NODE, { parameters: Object.keys(change.parameters).join(" ") });
     return OK;
   };
-  if (change.cluster === undefined) return applyLocally();
+  if (change.cluster === undefined && parameters === undefined) return applyLocally();
   const asyncReply = new AsyncReply();
-  const complete = (reply: Reply): void => asyncReply.complete(reply === OK ? applyLocally() : reply);
-  node.changeSettings(change.cluster, complete, caller.isStandbyWriter);
+  const complete = (reply: Reply): void => {
+    if (reply !== OK) return asyncReply.complete(reply);
+    if (parameters === undefined) applyLocally();
+    else clusterParameters.update();
+    whenPeersHaveMap(node, () => asyncReply.complete(OK));
+  };
+  node.changeSettings(change.cluster ?? {}, complete, caller.isStandbyWriter, parameters);
   return asyncReply;
+}
+
+const ONLY_THIS_NODE =
+  "CONFIG SET has changed only this node, until it stops, because the cluster is below format level 10. " +
+  "Finish the upgrade with `sherd cluster upgrade --finish`, and repeat the command";
+
+/**
+ * The client's next command may go to another node. The new map has been sent to all of them, and no message overtakes
+ * a map, so the reply to an empty query shows that a node has it.
+ */
+function whenPeersHaveMap({ peerClients }: AdminSources["node"], done: () => void): void {
+  if (!peerClients.ask({}, done, undefined, CONFIRMATION_MS_MAX)) done();
 }
 
 export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
@@ -69,7 +96,10 @@ export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => (
     sources.sinceReset.reset(sources.clients.counts);
     return OK;
   },
-  "config|rewrite": () => rewriteError(sources.settings.unsavedLines()),
+  "config|rewrite"(_, client) {
+    const lines = sources.settings.unsavedLines();
+    return lines.length === 0 && setsAllNodes(client, sources) ? OK : rewriteError(lines);
+  },
   "config|set": (args, client) => set(args, client, sources),
 });
 

@@ -35,7 +35,7 @@ export { MODULE_LIST } from "./modules.ts";
 export { seesReplica } from "./roles.ts";
 export { MasterGuesses } from "./sentinel-guesses.ts";
 export { type ReportedRole, SentinelPrimary } from "./sentinel-primary.ts";
-export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
+export { ClusterParameters, CONNECTIONS_MAX, Settings } from "./settings/index.ts";
 export type { ClientBuffers, ClientStatisticsSource, DebugCommand, ServerInfo } from "./sources.ts";
 export { modeFor, seesSingleServer } from "./sources.ts";
 

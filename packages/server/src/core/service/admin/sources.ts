@@ -8,7 +8,7 @@ import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
 import type { TrackingCounts } from "../tracking/index.ts";
 import type { ReportedRole, SentinelPrimary } from "./sentinel-primary.ts";
-import type { Settings } from "./settings/index.ts";
+import type { ClusterParameters, Settings } from "./settings/index.ts";
 import type { Transfers } from "./transfers.ts";
 
 /**
@@ -68,6 +68,8 @@ export interface ServerInfo {
   readonly openSentinel?: boolean | undefined;
   /** The initial values of the parameters of CONFIG SET. They must be valid. */
   readonly parameters?: readonly (readonly [name: string, value: string])[] | undefined;
+  /** For each of `parameters`, the version of the node's map when it first started with that value. */
+  readonly parameterVersions?: ReadonlyMap<string, number> | undefined;
   /** The highest `maxclients` that the limit on open files allows. */
   readonly clientsMax?: number;
   /** Undefined where the node has no real sockets, as in the simulator. */
@@ -116,6 +118,7 @@ export interface AdminSources {
   readonly serverInfo: ServerInfo;
   readonly access: Access;
   readonly settings: Settings;
+  readonly clusterParameters: ClusterParameters;
   readonly slow: SlowCommands;
   readonly sinceReset: ResetBaseline;
   readonly pubsub: PubSub;

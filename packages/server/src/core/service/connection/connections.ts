@@ -28,6 +28,8 @@ export class Connections extends SharedState {
   constructor(node: NodeApi, serverInfo: ServerInfo) {
     super(node, serverInfo);
     this.access.update(node.map?.users?.list, node.mapIsCurrent);
+    this.clusterParameters.update();
+    node.onMap(() => this.clusterParameters.update());
     node.onMap(() => this.#onMap());
     closeClientsAtDemotion(this);
     node.onIterationEnd(() => this.#onIterationEnd());

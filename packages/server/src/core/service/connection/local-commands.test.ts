@@ -37,7 +37,7 @@ test("HELLO describes the node, and changes the protocol only if all arguments a
   expect(greeting).toMatchObject({
     server: "redis",
     proto: 3,
-    id: 1,
+    id: client.connection.publicId,
     mode: "cluster",
     role: "master",
     modules: [{ name: "ReJSON" }, { name: "bf" }, { name: "search" }],
@@ -56,17 +56,17 @@ test("HELLO describes the node, and changes the protocol only if all arguments a
 
 test("CLIENT stores the name and library that a client sets", () => {
   const { client } = connect();
-  expect(client.ask("CLIENT", "ID")).toBe(1);
+  const id = client.ask("CLIENT", "ID") as number;
   expect(client.ask("CLIENT", "SETINFO", "LIB-NAME", "ioredis")).toBe("OK");
   expect(client.ask("client", "setinfo", "lib-ver", "6.0.0")).toBe("OK");
   expect(client.ask("CLIENT", "SETINFO", "LIB-X", "1")).toBe("-ERR Unrecognized option 'LIB-X'");
   expect(client.ask("CLIENT", "SETINFO", "LIB-NAME", "a b")).toMatch(/^-ERR lib-name cannot contain spaces/);
   client.ask("CLIENT", "SETNAME", "me");
   expect(client.ask("CLIENT", "INFO")).toMatch(
-    /^id=1 addr=127.0.0.1:5000 laddr=127.0.0.1:7379 .* lib-name=ioredis lib-ver=6.0.0\n$/,
+    new RegExp(`^id=${id} addr=127.0.0.1:5000 laddr=127.0.0.1:7379 .* lib-name=ioredis lib-ver=6.0.0\n$`),
   );
-  expect(client.ask("CLIENT", "LIST", "ID", "1")).toMatch(/^id=1 .*\n$/);
-  expect(client.ask("CLIENT", "LIST", "ID", "2")).toBe("");
+  expect(client.ask("CLIENT", "LIST", "ID", String(id))).toMatch(new RegExp(`^id=${id} .*\n$`));
+  expect(client.ask("CLIENT", "LIST", "ID", String(id + 1))).toBe("");
   expect(client.ask("CLIENT", "NO-TOUCH", "ON")).toBe("OK");
   expect((client.ask("CLIENT", "HELP") as Shown[])[0]).toBe("CLIENT <subcommand> [<arg> ...]. Subcommands are:");
 });

@@ -30,8 +30,7 @@ export function withAclRules(
   if (spec.hasUndeclaredKeys !== true && spec !== wholeKeyspace.scan) return undefined;
   const { pagedScans } = clusterSettingsOf(map);
   if (spec === wholeKeyspace.scan) return pagedScans ? { spec: wholeKeyspace.pagedScan, args } : undefined;
-  if (user?.unrestricted === false)
-    return restrictedScript(spec, args, rulesForScripts(user), isReadOnly, pagedScans);
+  if (user?.unrestricted === false) return restrictedScript(spec, args, rulesForScripts(user), isReadOnly, pagedScans);
   if (pagedScans) return restrictedScript(spec, args, "", isReadOnly, true);
   return isReadOnly ? restrictedScript(spec, args, UNRESTRICTED, true) : undefined;
 }

@@ -54,7 +54,9 @@ test("a subscriber that does not read is closed above the hard limit, without af
   expect(publish("c")).toBe(1);
   expect(connections.size).toBe(1);
   expect(connections.pubsub.unread.bytes).toBe(0);
-  expect(node.warnings).toMatchObject([{ key: "slow subscriber", client: lazy.connection.id, closedSinceStart: 1 }]);
+  expect(node.warnings).toMatchObject([
+    { key: "slow subscriber", client: lazy.connection.publicId, closedSinceStart: 1 },
+  ]);
 });
 
 test("a subscriber that does not read is closed when it is above the soft limit for long, not when it catches up in time", () => {

@@ -212,3 +212,17 @@ test("a client that does not read its invalidations is disconnected", () => {
   change("a");
   expect(client.destroyed).toBe(true);
 });
+
+test.each([
+  { isProxied: true, resp: "2", isClosed: true },
+  { isProxied: true, resp: "3", isClosed: false },
+  { isProxied: false, resp: "2", isClosed: false },
+])("a client is disconnected if it cannot learn that a proxy has replaced its REDIRECT target: %o", (given) => {
+  const { client, another } = world();
+  const listener = another();
+  if (given.isProxied) listener.ask("SHERD.VIA", "token1234");
+  client.ask("HELLO", given.resp);
+  expect(client.ask("CLIENT", "TRACKING", "ON", "REDIRECT", String(listener.connection.publicId))).toBe("OK");
+  listener.connection.onClose();
+  expect(client.connection.closed).toBe(given.isClosed);
+});

@@ -19,6 +19,7 @@ import type { RespAddress } from "../../../remote/address.ts";
 import { connectionOptions, identityError, isMaxClientsReply, openConnection } from "../../../remote/resp.ts";
 import { describeBytes, sentence } from "../../../remote/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "../limits.ts";
+import { editNameOf, failingIfInDoubt } from "./map-edits.ts";
 import { type Command, confirmingRefusal, fieldsOf, isClusterDisabled, SHERD_HELLO, textOf } from "./replies.ts";
 import { outageOf, Retrier, type RetryOptions } from "./retrier.ts";
 
@@ -162,11 +163,16 @@ export class Store {
     return store;
   }
 
-  /** Sends an idempotent command to the leader of the key's slot. `onSend` is called for each attempt. */
+  /**
+   * Sends an idempotent command to the leader of the key's slot. `onSend` is called for each attempt. A change of users
+   * or settings is not repeated once it may have taken effect.
+   */
   call(key: Uint8Array, command: Command, onSend?: () => void): Promise<RespValue> {
+    const edit = editNameOf(command);
     return this.#retrier.run(() => {
       onSend?.();
-      return this.#connections.call(key, command);
+      const attempt = this.#connections.call(key, command);
+      return edit === undefined ? attempt : failingIfInDoubt(attempt, `${edit} at ${this.name}`);
     });
   }
 

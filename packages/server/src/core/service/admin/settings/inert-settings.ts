@@ -48,6 +48,7 @@ function inert({ names, initial, validate }: Definition): Setting {
   let value = initial;
   return {
     names: names.split(" "),
+    storedName: names.split(" ")[0],
     get: () => value,
     accept(text) {
       const found = validate(text);

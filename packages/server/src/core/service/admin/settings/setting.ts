@@ -8,6 +8,8 @@ export type Problem = string;
 export interface Setting {
   /** The current name, followed by older aliases. CONFIG GET shows all of them. */
   readonly names: readonly string[];
+  /** The name under which the cluster map stores the value. It is undefined if the value cannot change. */
+  readonly storedName?: string | undefined;
   /** Returns the current value, or undefined if the setting is hidden. */
   get(): string | undefined;
   /**

@@ -1,6 +1,11 @@
 import { assert, type Glob } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
-import { type ClusterSettings, EVENT_CLASSES, parseClusterSetting } from "../../../replication/cluster/index.ts";
+import {
+  type ClusterSettings,
+  EVENT_CLASSES,
+  type ParameterValues,
+  parseClusterSetting,
+} from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
 import { fixedSettings } from "./fixed-settings.ts";
 import { inertSettings } from "./inert-settings.ts";
@@ -25,7 +30,7 @@ const NUMBER_HELP = {
   largeRequestLogLength: "The entries that the log of large requests keeps.",
   largeReplyLogLength: "The entries that the log of large replies keeps.",
   latencyThresholdMs: "The latency monitor records events of at least this many milliseconds. 0 disables it.",
-  searchDialect: "The dialect of a search without the option `DIALECT`. Give all nodes the same.",
+  searchDialect: "The dialect of a search without the option `DIALECT`.",
 };
 type NumberField = keyof typeof NUMBER_HELP;
 
@@ -49,11 +54,13 @@ export interface SettingsChange {
   readonly local: readonly (() => void)[];
   /** The values that the cluster map must record, if there are any. */
   readonly cluster: Partial<ClusterSettings> | undefined;
+  /** The values of `local` that change something, in the form in which the map stores them for all nodes. */
+  readonly parameters: ParameterValues | undefined;
 }
 
 /**
  * The node's settings of CONFIG GET and CONFIG SET. There are three kinds: settings that take effect immediately, fixed
- * settings, and Redis settings that are stored but have no effect. Values apply to this node only, until it stops.
+ * settings, and Redis settings that are stored but have no effect. `ClusterParameters` applies the values for all nodes.
  */
 export class Settings {
   timeoutSeconds = 0;
@@ -73,22 +80,40 @@ export class Settings {
   percentiles: readonly number[] = [50, 99, 99.9];
   rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
-  #linesAtStart: ReadonlySet<string>;
+  readonly #clientsLimit: number;
+  /** The values that a restart would bring back, by the names of their startup settings. */
+  #lasting: Map<string, string>;
 
   /** The arguments are fixed at the start. CONFIG SET cannot raise `maxclients` above `clientsMax`. */
   constructor(directory: string, debugCommand: string, clientsMax: number = CONNECTIONS_MAX) {
     this.clientsMax = clientsMax;
+    this.#clientsLimit = clientsMax;
     const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...inertSettings()];
     const named = all.flatMap((setting) => setting.names.map((name) => [name, setting] as const));
     this.#byName = new Map(named.sort(([left], [right]) => (left < right ? -1 : 1)));
-    this.#linesAtStart = this.#lines();
+    this.#lasting = this.#liveValues();
   }
 
-  /** Applies the node's startup settings, which must be valid. The limit on open files still caps `maxclients`. */
+  /** Applies the node's startup settings, which must be valid. */
   start(pairs: Pairs): void {
-    const capped = (value: string): string => String(Math.min(Number(value), this.clientsMax));
-    this.apply(pairs.map(([name, value]) => [name, name === "maxclients" ? capped(value) : value]));
-    this.#linesAtStart = this.#lines();
+    this.apply(pairs.map(([name, value]) => [name, this.#capped(name, value)]));
+    this.#lasting = this.#liveValues();
+  }
+
+  /** Applies a value from the cluster map. Returns the value in effect, or undefined if this release rejects it. */
+  applyStored(name: string, value: string): string | undefined {
+    const setting = this.#byName.get(name);
+    const apply = setting?.accept(this.#capped(name, value));
+    if (setting === undefined || typeof apply !== "function") return undefined;
+    apply();
+    const actual = setting.get() ?? "";
+    if (this.#lasting.has(camelCase(name))) this.#lasting.set(camelCase(name), actual);
+    return actual;
+  }
+
+  /** The limit on open files caps a lasting `maxclients`, which may have been chosen for another host. */
+  #capped(name: string, value: string): string {
+    return name === "maxclients" ? String(Math.min(Number(value), this.#clientsLimit)) : value;
   }
 
   /** Sets values of this node that are known to be valid. */
@@ -98,13 +123,14 @@ export class Settings {
     for (const apply of change.local) apply();
   }
 
-  /** Returns the lines that the configuration file needs to keep what CONFIG SET has changed since the start. */
+  /** Returns the lines that the configuration file needs to keep what CONFIG SET has changed on only this node. */
   unsavedLines(): string[] {
-    return [...this.#lines()].filter((line) => !this.#linesAtStart.has(line));
+    const unsaved = [...this.#liveValues()].filter(([name, value]) => this.#lasting.get(name) !== value);
+    return unsaved.map(([name, value]) => `${name}: ${value || '""'}`);
   }
 
-  #lines(): Set<string> {
-    return new Set(this.#live().map((setting) => `${setting.startupName}: ${setting.get() || '""'}`));
+  #liveValues(): Map<string, string> {
+    return new Map(this.#live().map((setting) => [setting.startupName, setting.get() ?? ""]));
   }
 
   /** Returns the settings whose name matches one of the patterns, sorted by name. */
@@ -138,7 +164,21 @@ export class Settings {
       if (typeof change === "function") local.push(change);
       else cluster = { ...cluster, ...change };
     }
-    return { local, cluster };
+    return { local, cluster, parameters: this.#storedFormOf(pairs) };
+  }
+
+  /** The values must be valid. They are normalized by setting them on a copy. */
+  #storedFormOf(pairs: Pairs): ParameterValues | undefined {
+    const copy = new Settings("", "").#byName;
+    const stored = pairs.flatMap(([name, value]) => {
+      const setting = copy.get(name.toLowerCase());
+      if (setting?.storedName === undefined) return [];
+      const apply = setting.accept(value);
+      assert(typeof apply !== "string", "a value that a node accepts is valid with the default limits");
+      apply();
+      return [[setting.storedName, setting.get() ?? ""] as const];
+    });
+    return stored.length === 0 ? undefined : Object.fromEntries(stored);
   }
 
   #acceptEventsBeforeUpgrade(text: string): Problem | (() => void) {
@@ -164,6 +204,7 @@ export class Settings {
       sameAs = name,
     ): LiveSetting => ({
       names: [name],
+      storedName: sameAs,
       startupName: camelCase(sameAs),
       range: [least, most],
       values: most === Number.MAX_SAFE_INTEGER ? `${least} or more` : `${least} to ${most}`,
@@ -178,7 +219,7 @@ export class Settings {
       number("timeout", timeout, "timeoutSeconds"),
       number("tcp-keepalive", timeout, "tcpKeepaliveSeconds"),
       number("tracking-table-max-keys", [0, Number.MAX_SAFE_INTEGER], "trackedKeysMax"),
-      number("maxclients", [1, this.clientsMax], "clientsMax"),
+      number("maxclients", [1, this.#clientsLimit], "clientsMax"),
       number("slowlog-log-slower-than", threshold, "slowlogSlowerThanUs"),
       number("slowlog-max-len", length, "slowlogLength"),
       number("commandlog-execution-slower-than", threshold, "slowlogSlowerThanUs", "slowlog-log-slower-than"),
@@ -191,6 +232,7 @@ export class Settings {
       number("search-default-dialect", [1, 2], "searchDialect"),
       {
         names: ["rdb-target"],
+        storedName: "rdb-target",
         startupName: "rdbTarget",
         choices: RDB_TARGETS,
         values: RDB_TARGETS.join(", "),
@@ -204,6 +246,7 @@ export class Settings {
       },
       {
         names: ["latency-tracking-info-percentiles"],
+        storedName: "latency-tracking-info-percentiles",
         startupName: "latencyTrackingInfoPercentiles",
         values: `up to ${PERCENTILES_MAX} numbers from 0 to 100`,
         help: "The percentiles that `INFO latencystats` shows.",

@@ -1,5 +1,6 @@
-import { assert, latin1, latin1Bytes } from "../../../base/index.ts";
+import { assert, latin1, latin1Bytes, type Rule } from "../../../base/index.ts";
 import { array, bulk, integer, OK, type Reply, verbatim } from "../../../execution/commands/index.ts";
+import type { ClientStatisticsSource } from "../../admin/index.ts";
 import { channelList, subscriberCounts } from "../../pubsub/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { kill, list, NO_SUCH_CLIENT, pause, unblock } from "./client.ts";
@@ -11,13 +12,20 @@ export type Part = number | string | readonly Part[] | { readonly error: string 
 /** A command that every node runs on its own clients. */
 export interface AllNodesCommand {
   readonly hasEffect?: true;
+  /** Until this rule holds, the command covers only one node. */
+  readonly rule?: Rule;
   /**
    * Whether these arguments take a user's access away. The command then covers all nodes in every mode and on both
    * ports, acts on those that it reaches, and succeeds only if it has reached all members.
    */
   revokesAccess?(args: readonly Uint8Array[]): boolean;
   /** `caller` is undefined on the other nodes. */
-  run(args: readonly Uint8Array[], shared: SharedState, caller?: Client): Reply;
+  run(
+    args: readonly Uint8Array[],
+    shared: SharedState,
+    caller: Client | undefined,
+    clients: ClientStatisticsSource,
+  ): Reply;
   /** No part is an error. */
   merge(parts: readonly Part[], args: readonly Uint8Array[]): Reply;
 }
@@ -68,6 +76,15 @@ export const ALL_NODES_COMMANDS: ReadonlyMap<string, AllNodesCommand> = new Map(
         if (args.length > 1) return integer(sum(parts));
         return sum(parts) > 0 ? OK : NO_SUCH_CLIENT;
       },
+    },
+    "config|resetstat": {
+      hasEffect: true,
+      rule: "sharesNodeParameters",
+      run(_args, { sinceReset }, _caller, { counts }) {
+        sinceReset.reset(counts);
+        return OK;
+      },
+      merge: () => OK,
     },
     "client|unblock": { hasEffect: true, run: unblock, merge: (parts) => integer(sum(parts)) },
     "client|pause": { hasEffect: true, run: pause, merge: () => OK },

@@ -8,6 +8,7 @@ import {
   type Reply,
 } from "../../../execution/commands/index.ts";
 import { CLIENT_QUERY_MS_MAX } from "../../../node/index.ts";
+import type { ClientStatisticsSource } from "../../admin/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { ALL_NODES_COMMANDS, type AllNodesCommand, type Part, partOf } from "./all-nodes-commands.ts";
 
@@ -32,14 +33,16 @@ interface Call {
   readonly reply: AsyncReply;
 }
 
-/** Runs PUBSUB and CLIENT commands on all nodes and merges the replies, for a client that sees a single server. */
+/** Runs PUBSUB, CLIENT and CONFIG RESETSTAT on all nodes and merges the replies, for a client that sees a single server. */
 export class AllNodes {
   readonly #shared: SharedState;
+  readonly #clients: ClientStatisticsSource;
   /** Oldest first. Each connection has at most one. */
   readonly #waiting = new Set<Call>();
   #inFlight = 0;
 
-  constructor(shared: SharedState) {
+  constructor(shared: SharedState, clients: ClientStatisticsSource) {
+    this.#clients = clients;
     this.#shared = shared;
     shared.node.peerClients.answerWith((query) => (Array.isArray(query) ? this.#answer(query) : undefined));
   }
@@ -50,6 +53,8 @@ export class AllNodes {
     if (command === undefined) return local;
     return (args, client) => {
       if (client.isOnClusterPort && !this.coversInEveryMode(name, args)) return local(args, client);
+      if (command.rule !== undefined && !this.#shared.node.requestLimits.rules[command.rule])
+        return local(args, client);
       if (client.isInExec) return IN_TRANSACTION;
       if (args.reduce((bytes, arg) => bytes + arg.length, 0) > ARGUMENT_BYTES_MAX) return TOO_LARGE;
       const reply = new AsyncReply(() => void this.#waiting.delete(call));
@@ -73,6 +78,8 @@ export class AllNodes {
       command.run(
         args.map((arg) => latin1Bytes(arg)),
         this.#shared,
+        undefined,
+        this.#clients,
       ),
     );
   }
@@ -94,7 +101,7 @@ export class AllNodes {
     if (nowMs > call.startByMs) return WAITED_TOO_LONG;
     const obstacle = this.coversInEveryMode(name, args) ? undefined : peerClients.obstacle();
     if (obstacle !== undefined) return noEffectError("TRYAGAIN", incomplete(obstacle));
-    const reply = command.run(args, this.#shared, client);
+    const reply = command.run(args, this.#shared, client, this.#clients);
     if (reply.type === "error") return reply;
     const own = partOf(reply);
     const isWaiting = peerClients.ask([name, ...args.map(latin1)], (parts, silent) => {

@@ -50,7 +50,12 @@ export function clientsMatching(
   return [...shared.all].filter((client) => !(skipMe && client === self) && tests.every((test) => test(client)));
 }
 
-function testOf(option: string, value: Uint8Array, self: Client | undefined, { access, serverInfo }: SharedState): Test | Reply {
+function testOf(
+  option: string,
+  value: Uint8Array,
+  self: Client | undefined,
+  { access, serverInfo }: SharedState,
+): Test | Reply {
   const text = latin1(value);
   switch (option) {
     case "id": {

@@ -15,9 +15,9 @@ test("CLIENT LIST reports Redis' fields, with accurate values", () => {
   client.sendRaw("*2\r\n$3\r\nGET\r\n$100\r\nhalf");
   after(2_000);
   const other = another();
-  const mine = fieldsOf(other.ask("CLIENT", "LIST", "ID", "1"));
+  const mine = fieldsOf(other.ask("CLIENT", "LIST", "ID", String(client.connection.publicId)));
   expect(mine).toMatchObject({
-    id: "1",
+    id: String(client.connection.publicId),
     addr: "127.0.0.1:5000",
     laddr: "127.0.0.1:7379",
     name: "me",
@@ -50,7 +50,7 @@ test("unread replies count as the client's memory", () => {
   const { client, another } = world();
   client.slow = true;
   client.send("ECHO", "x".repeat(5_000));
-  const mine = fieldsOf(another().ask("CLIENT", "LIST", "ID", "1"));
+  const mine = fieldsOf(another().ask("CLIENT", "LIST", "ID", String(client.connection.publicId)));
   expect(Number(mine["omem"])).toBeGreaterThan(5_000);
   expect(Number(mine["tot-mem"])).toBeGreaterThan(5_000);
 });
@@ -58,10 +58,10 @@ test("unread replies count as the client's memory", () => {
 test("CLIENT KILL closes only the matching clients", () => {
   const { client, another, connections, after } = world();
   const second = another();
-  expect(client.ask("CLIENT", "KILL", "ID", String(second.connection.id))).toBe(1);
+  expect(client.ask("CLIENT", "KILL", "ID", String(second.connection.publicId))).toBe(1);
   expect(second.destroyed).toBe(true);
   expect(connections.size).toBe(1);
-  expect(client.ask("CLIENT", "KILL", "ID", String(second.connection.id))).toBe(0);
+  expect(client.ask("CLIENT", "KILL", "ID", String(second.connection.publicId))).toBe(0);
   const third = another();
   expect(client.ask("CLIENT", "KILL", "ADDR", "127.0.0.1:5000")).toBe(1);
   expect(third.destroyed).toBe(true);
@@ -95,7 +95,7 @@ test("the commands in flight of a killed connection still execute", () => {
   const { node, client, another } = world({ manual: true });
   client.send("SET", "k", "v");
   const other = another();
-  other.ask("CLIENT", "KILL", "ID", "1");
+  other.ask("CLIENT", "KILL", "ID", String(client.connection.publicId));
   node.answerAll();
   node.iterate();
   expect(client.take()).toEqual([]);
@@ -187,7 +187,8 @@ test("overlapping pauses use the stricter mode and the later deadline; shutdown 
 test("CLIENT UNBLOCK unblocks a client without losing an element that was already popped", () => {
   const { node, connections, client, another, iterate } = world({ manual: true });
   const other = another();
-  const unblock = (...reason: string[]): unknown => other.ask("CLIENT", "UNBLOCK", "1", ...reason);
+  const unblock = (...reason: string[]): unknown =>
+    other.ask("CLIENT", "UNBLOCK", String(client.connection.publicId), ...reason);
   const answered = (): unknown => {
     iterate(1);
     return client.take();
@@ -201,7 +202,7 @@ test("CLIENT UNBLOCK unblocks a client without losing an element that was alread
     client.send("BLPOP", "l", "0");
     // The first attempt finds nothing, and the node then asks the shard's leader for a notification.
     node.answer();
-    expect(fieldsOf(other.ask("CLIENT", "LIST", "ID", "1"))["flags"]).toBe("b");
+    expect(fieldsOf(other.ask("CLIENT", "LIST", "ID", String(client.connection.publicId)))["flags"]).toBe("b");
     expect([unblock(...reason), answered(), unblock()]).toEqual([1, [reply], 0]);
     node.waiting.length = 0;
   }
@@ -220,7 +221,7 @@ test("CLIENT UNBLOCK ends WAIT like a timeout", () => {
   node.holding = () => ({ applied: 10, own: 10, matched: [10, 9] });
   client.send("WAIT", "2", "0");
   expect(client.take()).toEqual([]);
-  expect(another().ask("CLIENT", "UNBLOCK", "1")).toBe(1);
+  expect(another().ask("CLIENT", "UNBLOCK", String(client.connection.publicId))).toBe(1);
   iterate(1);
   expect(client.take()).toEqual([1]);
 });

@@ -37,7 +37,14 @@ import { syncHandlers } from "./sync.ts";
 const REPORTS = /^(info|role|command|pubsub)\b|\|(get|getuser|list|info|dryrun|slots|shards|nodes|stats)$/;
 
 /** The commands whose own handlers reply according to `respPortMode`. Clients remember such replies. */
-const SHOWS_MODE: ReadonlySet<string> = new Set(["hello", "info", "role", "config|get", "config|set", "config|rewrite"]);
+const SHOWS_MODE: ReadonlySet<string> = new Set([
+  "hello",
+  "info",
+  "role",
+  "config|get",
+  "config|set",
+  "config|rewrite",
+]);
 const MODE_UNKNOWN = noEffectError(
   "LOADING",
   "the node has just joined and does not have the cluster's settings yet. Try again",
@@ -52,12 +59,14 @@ export class LocalCommands {
   readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
 
   constructor(shared: SharedState, clients: ClientStatisticsSource) {
-    const { node, serverInfo, access, settings, slow, sinceReset, pubsub, primary, tracking } = shared;
+    const { node, serverInfo, access, settings, clusterParameters, slow, sinceReset, pubsub, primary, tracking } =
+      shared;
     const admin = adminHandlers({
       node,
       serverInfo,
       access,
       settings,
+      clusterParameters,
       slow,
       sinceReset,
       pubsub,
@@ -87,7 +96,7 @@ export class LocalCommands {
       ...clusterCheckHandlers(admin, keyspace),
     });
     // A node answers its peers whatever its own mode is.
-    const allNodes = new AllNodes(shared);
+    const allNodes = new AllNodes(shared, clients);
     for (const [spec, handler] of handlers) {
       const asSingle = allNodes.extend(spec.name, hidingCluster(spec, handler));
       if (asSingle === handler && !SHOWS_MODE.has(spec.name)) continue;

@@ -5,7 +5,7 @@ import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
 import { type PipelineOrder, pipelineOrderOf } from "../../../replication/cluster/index.ts";
-import { SentinelPrimary, type ServerInfo, Settings } from "../../admin/index.ts";
+import { ClusterParameters, SentinelPrimary, type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
 import { CommandEvents } from "../../event-log/index.ts";
 import { Indexes } from "../../indexes/index.ts";
@@ -73,6 +73,7 @@ export class SharedState {
   readonly publicIdOffset: number;
   readonly access: Access;
   readonly settings: Settings;
+  readonly clusterParameters: ClusterParameters;
   readonly pubsub: PubSub;
   readonly primary: SentinelPrimary;
   readonly tracking: Tracking;
@@ -124,6 +125,7 @@ export class SharedState {
     const { outputBytes } = this.budget;
     this.tracking = new Tracking({ node, clockMs, settings: this.settings, outputBytes });
     this.slow = new SlowCommands(this.settings, () => serverInfo.wallMs());
+    this.clusterParameters = new ClusterParameters(node, this.settings, serverInfo, () => this.slow.trimLogs());
     this.timer = new CommandTimer(this.statistics, this.slow, () => serverInfo.uptimeMs());
     this.waits = new ReplicaWaits(node);
     this.timeSlice = new IntakeTimeSlice(() => serverInfo.uptimeMs());

@@ -73,7 +73,13 @@ import {
   WriteCostEstimator,
 } from "../../../node/index.ts";
 import { idleStatusModel } from "../../../node/testing/status-model.ts";
-import { type ClusterMap, type NodeInfo, type ShardInfo } from "../../../replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  editMap,
+  type NodeInfo,
+  type ParameterValues,
+  type ShardInfo,
+} from "../../../replication/cluster/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
 import { keysReply } from "./fake-keys.ts";
 
@@ -454,8 +460,14 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
-  changeSettings(settings: NonNullable<ClusterMap["settings"]>, complete: (reply: Reply) => void): void {
-    this.map = { ...this.map, settings: { ...this.map.settings, ...settings } };
+  changeSettings(
+    settings: NonNullable<ClusterMap["settings"]>,
+    complete: (reply: Reply) => void,
+    _isStandbyWriter?: boolean,
+    parameters?: ParameterValues,
+  ): void {
+    const { version } = this.map;
+    this.map = editMap(this.map, { expected: version, settings, parameters }, version + 1);
     complete(OK);
   }
 

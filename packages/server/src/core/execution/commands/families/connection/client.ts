@@ -47,7 +47,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|id",
       syntax: "CLIENT ID",
-      summary: "Returns the ID of the connection.",
+      summary: "Returns the ID of the connection, which is unique in the cluster.",
       since: "5.0.0",
       arity: 2,
       flags: ["noscript", "loading", "stale"],
@@ -64,7 +64,8 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|kill",
       syntax: "CLIENT KILL <ip:port | filter value [filter value ...]>",
-      summary: "Closes connections on this node. The filters are ID, ADDR, LADDR, TYPE, USER, SKIPME and MAXAGE.",
+      summary:
+        "Closes connections on this node, or with USER on all nodes. The filters are ID, ADDR, LADDR, TYPE, USER, SKIPME and MAXAGE.",
       since: "2.4.0",
       arity: -3,
       flags: ["admin", "noscript", "loading", "stale"],

@@ -103,7 +103,8 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
       {
         name: "config|rewrite",
         syntax: "CONFIG REWRITE",
-        summary: "Returns an error that lists what the node's configuration file needs to keep the changes.",
+        summary:
+          "Writes no file. Succeeds if the cluster has stored the changes, and otherwise lists what the node's configuration file needs.",
         since: "2.8.0",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
@@ -112,8 +113,8 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
         name: "config|set",
         syntax: "CONFIG SET parameter value [parameter value ...]",
         summary:
-          "Changes settings atomically. Cluster-wide settings, such as read-leases, are permanent. The others apply " +
-          "only to this node, until it stops.",
+          "Changes settings atomically, for all nodes and permanently. Where the port shows a cluster, a node's " +
+          "parameters, such as timeout, change only on this node, until it stops.",
         since: "2.0.0",
         arity: -4,
         repliesAsync: true,
