@@ -1,7 +1,7 @@
 /** Runs a cluster on two hosts that map their own names to 127.0.1.1, as Debian does. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { printedPlan, SherdProcess } from "@sherd/testkit";
+import { permit, printedPlan, SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { newDirectory } from "../harness/directory.ts";
@@ -35,6 +35,7 @@ test("a cluster with TLS forms and serves local programs, and one without says w
   const [db1, db2] = [await asHost(one, 1), await asHost(two, 2)];
   const file = join(directory, "cluster.json");
   writeFileSync(file, await printedPlan("--nodes", "a=db1,b=db2", "--replicas", "2", "--shards", "1"));
+  await permit(file, directory);
   const node = (name: string) => ["node", "--cluster", file, "--name", name, "--data", directory];
   const listening = async (): Promise<string[]> => (await shell(db1, "ss -Hltn")).match(/[\d.]+:\d+/g)?.sort() ?? [];
   const onAllPorts = (host: string): string[] => [6379, 7000, 7080, 7100, 7379].map((port) => `${host}:${port}`);

@@ -136,7 +136,9 @@ test("after the loss of all nodes, a new cluster gets the keys, the users and th
   await archive.caughtUp();
   await Promise.all([archiver.signal("SIGKILL"), lost.killAll()]);
   rmSync(lost.data, { recursive: true });
-  await expect(lost.start("node-1")).rejects.toThrow(/already bootstrapped.*sherd plan/s);
+  lost.spawn("node-1");
+  await expect.poll(() => lost.log("node-1"), { timeout: 60_000 }).toMatch(/has no permit.*restore a backup/);
+  await lost.killAll();
 
   const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const [node, at] = [await dial(cluster, "node-1"), ["--port", `${cluster.firstNode.respPort}`]];

@@ -44,14 +44,3 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   expect(second.violations).toEqual([]);
   expect(others.filter((name) => !cluster.isRunning(name))).toEqual([]);
 }, 900_000);
-
-test("a cluster file that marks the cluster as bootstrapped creates no new cluster", async () => {
-  const cluster = await TestCluster.start({ shards: 1 });
-  await cluster.killAll();
-  for (const name of cluster.names) rmSync(cluster.dataOf(name), { recursive: true });
-  cluster.writeFile({ ...cluster.file, begun: true });
-  const begun = cluster.names.map((name) => cluster.spawn(name));
-  // The exit code is 1, because a restart may find the cluster.
-  expect((await Promise.all(begun.map(({ exited: ended }) => ended))).map(({ code }) => code)).toEqual([1, 1, 1]);
-  expect(cluster.output("node-1")).toMatch(/SHERD_UNREACHABLE: .*could admit node-1/);
-}, 300_000);

@@ -27,6 +27,7 @@ test("three machines started by hand, each with its own copy of a file that `she
     const nodes = [...cluster.file.nodes.slice(at), ...cluster.file.nodes.slice(0, at)];
     writeFileSync(join(cluster.directory, `${name}.json`), JSON.stringify({ ...cluster.file, nodes }));
   }
+  await cluster.permit();
   const begun = cluster.names.map((name) => cluster.spawn(name, "--cluster", join(cluster.directory, `${name}.json`)));
   await Promise.all(begun.map((process) => process.ready));
 

@@ -56,6 +56,7 @@ function plannerOf(cluster: TestCluster): (...flags: string[]) => Promise<void> 
       return { ...node, ...Object.fromEntries(PORT_NAMES.map((which) => [which, ports?.[which]])) };
     });
     cluster.writeFile({ ...file, nodes });
+    if (!flags.includes("--extend")) await cluster.permit();
     await startStopped(cluster);
   };
 }

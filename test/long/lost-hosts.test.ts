@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterConnections } from "@sherd/client";
-import { freePortRange, printedPlan, SherdProcess } from "@sherd/testkit";
+import { freePortRange, permit, printedPlan, SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { PORT_NAMES } from "../../packages/server/src/planning/cluster-file.ts";
 import {
@@ -64,6 +64,12 @@ class Hosts {
     });
   }
 
+  async create(file: ClusterFile): Promise<void> {
+    writeFileSync(this.path, JSON.stringify(file));
+    for (const host of HOSTS) await permit(this.path, join(this.#directory, host));
+    await this.start(file);
+  }
+
   /** Installs the file, and starts those of the wanted nodes that are not running. */
   async start(file: ClusterFile, wanted = file.nodes): Promise<void> {
     writeFileSync(this.path, JSON.stringify(file));
@@ -93,7 +99,7 @@ async function loseHosts(
   prepare: (hosts: Hosts) => Promise<ClusterFile>,
 ): Promise<void> {
   const hosts = new Hosts();
-  await hosts.start(initial);
+  await hosts.create(initial);
   const connections = new ClusterConnections({
     seeds: initial.nodes.map(({ host, clusterPort: port }) => ({ host, port })),
   });
@@ -124,7 +130,7 @@ async function loseHosts(
 
 test("nine planned nodes lose each host in turn with its disks, and nothing acknowledged is lost", async () => {
   const file = await planOnFreePorts("--nodes-per-host", `${PER_HOST}`);
-  await loseHosts(file, HOSTS, async () => ({ ...file, begun: true }));
+  await loseHosts(file, HOSTS, async () => file);
 }, 900_000);
 
 test("three nodes without declared machines are extended to nine, which survive the loss of a host", async () => {

@@ -165,10 +165,13 @@ test(
       for (const name of first) rmSync(cluster.dataOf(name), { recursive: true });
       return first.map((name) => cluster.spawn(name, "--cluster", old));
     };
-    await end(startAgain(), 1);
-    expect(cluster.output(first[0] as string)).toMatch(
-      /SHERD_UNREACHABLE: .*cannot bootstrap a cluster: .*membership has changed/,
-    );
+    startAgain();
+    for (const name of first) {
+      await expect
+        .poll(() => cluster.log(name), { timeout: 60_000 })
+        .toMatch(/cannot bootstrap a cluster: .*membership has changed/);
+    }
+    await Promise.all(first.map((name) => cluster.kill(name)));
     // On new disks, without the markers, they bootstrap a second cluster.
     const marks = readdirSync(cluster.data).filter((name) => name.startsWith("changed-"));
     expect(marks).toHaveLength(1);

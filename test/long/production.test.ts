@@ -165,11 +165,13 @@ test("three wiped hosts form no new cluster, even if they are installed again", 
   const since = `@${Math.ceil(Date.now() / 1000)}`;
   for (const host of NODES) {
     await lab.output(host, "sudo rm -r /var/lib/sherd /etc/sherd");
-    await expect(operator.installFolder(host, host)).rejects.toThrow("sherd is not running");
+    await expect(operator.installFolder(host, host)).rejects.toThrow("the cluster has not admitted it");
   }
   for (const host of NODES) {
     const journal = (): Promise<string> => lab.output(host, `sudo journalctl --unit sherd --since ${since}`);
-    await operator.until(`${host} to give up`, async () => expect(await journal()).toContain("If all data is lost"));
+    await operator.until(`${host} to say why it waits`, async () =>
+      expect(await journal()).toContain("If all its data is lost"),
+    );
     expect(await lab.output(host, "sudo find /var/lib/sherd")).not.toContain("bootstrapped");
   }
   await expect(operator.type("sherd get survivor:1")).rejects.toThrow(/SHERD_\w+/);

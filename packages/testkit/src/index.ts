@@ -16,5 +16,5 @@ export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOpt
 export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, runQueueWaitMs, StealTime } from "./procfs.ts";
 export { ProxyProcess, type ProxyProcessOptions } from "./proxy-process.ts";
 export { addressOf, between, HOSTS, NEW_NAMESPACES, Router, sentBy, sentTo, withPeers } from "./router.ts";
-export { printedPlan, SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";
+export { permit, printedPlan, SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";
 export { type LatencySummary, summarizeLatencies } from "./statistics.ts";

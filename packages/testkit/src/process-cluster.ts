@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "./ports.ts";
-import { type ExitStatus, SherdProcess } from "./sherd-process.ts";
+import { type ExitStatus, permit, SherdProcess } from "./sherd-process.ts";
 
 /** A node's entry in a cluster file. */
 export interface NodeSpec {
@@ -23,7 +23,7 @@ export interface ClusterSpec {
   readonly shards: number;
   readonly replicas: number;
   readonly nodes: readonly NodeSpec[];
-  /** Set once the cluster has been bootstrapped, so that no node bootstraps it again. */
+  /** With this, an empty node bootstraps only after `permit`. */
   readonly begun?: true | undefined;
 }
 
@@ -126,6 +126,11 @@ export class ProcessCluster {
     const process = new SherdProcess(["node", ...common, ...open, ...own, ...args], runner?.(name), cli?.(name));
     this.#processes.set(name, process);
     return process;
+  }
+
+  /** Runs `sherd permit` for the nodes' directories, as a file of `sherd plan` requires. */
+  async permit(): Promise<void> {
+    for (const data of new Set(this.names.map((name) => this.#parentOf(name)))) await permit(this.clusterFile, data);
   }
 
   /** Starts a node, and resolves when it is ready. */

@@ -82,6 +82,12 @@ export async function sherd(...args: readonly string[]): Promise<{ code: number 
   return { code, output: child.output };
 }
 
+/** Lets the nodes in `data` form the cluster of a file that `sherd plan` has printed. */
+export async function permit(clusterFile: string, data: string): Promise<void> {
+  const { code, output } = await sherd("permit", "--cluster", clusterFile, "--data", data);
+  if (code !== 0) throw new Error(`sherd permit has failed: ${output}`);
+}
+
 /** Returns the cluster file that `sherd plan` prints, without its notes on standard error. */
 export async function printedPlan(...flags: readonly string[]): Promise<string> {
   const child = new SherdProcess(["plan", ...flags]);

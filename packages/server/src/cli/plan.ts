@@ -29,7 +29,9 @@ interface PlanOptions extends HostLayout {
 export function register(program: Command): void {
   const command = program
     .command("plan")
-    .description("print a cluster file; copy it to every host, then run `sherd node` for each node")
+    .description(
+      "print a cluster file; copy it to every host, run `sherd permit` there once, and `sherd node` for each node",
+    )
     .option(
       "--nodes <name=host,...>",
       "the nodes, such as a=10.0.0.1,b=10.0.0.2,c=10.0.0.3; nodes on the same host get consecutive ports; with --nodes-per-host, a stands for a-1, a-2 and so on",
@@ -54,7 +56,7 @@ export function register(program: Command): void {
       runSubcommand(async () => {
         const { extend } = options;
         const file = extend === undefined ? newFile(options) : extended(readClusterFile(userPath(extend)), options);
-        process.stdout.write(formatClusterFile(file));
+        process.stdout.write(formatClusterFile({ ...file, begun: true }));
         if (extend === undefined) warnOfSeveralShards(file);
         return EXIT.ok;
       }),

@@ -48,6 +48,7 @@ const WITHOUT_JSON = {
   init: "Its result is the folders that it writes.",
   machine: "It is a server, and has no report.",
   node: "It is a server, and has no report.",
+  permit: "Its exit code is its whole result.",
   plan: "It prints a cluster file, which is always JSON.",
   proxy: "It is a server, and has no report.",
   start: "It is a server, and has no report.",

@@ -21,6 +21,7 @@ const TASKS: Readonly<Record<string, readonly Subcommand[]>> = {
     { name: "start", summary: "start a whole cluster on this host", load: () => import("./start.ts") },
     { name: "init", summary: "prepare a production cluster on several hosts", load: () => import("./init.ts") },
     { name: "plan", summary: "print a cluster file for several hosts", load: () => import("./plan.ts") },
+    { name: "permit", summary: "let a host's nodes form a new cluster", load: () => import("./permit.ts") },
     { name: "node", summary: "run one node", load: () => import("./node.ts") },
     { name: "machine", summary: "run the host agent, or control its nodes", load: () => import("./machine.ts") },
     { name: "proxy", summary: "hide failovers from any Redis client", load: () => import("./proxy.ts") },

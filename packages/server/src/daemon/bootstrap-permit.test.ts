@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { checkClusterFile, clusterIdOf } from "../planning/cluster-file.ts";
-import { removeBootstrapPermit } from "./bootstrap-permit.ts";
+import { checkClusterFile, clusterIdOf, formatClusterFile } from "../planning/cluster-file.ts";
+import { grantBootstrapPermit, removeBootstrapPermit } from "./bootstrap-permit.ts";
 import { bootstrapEvidence } from "./earlier-bootstrap.ts";
 
 const FILE = checkClusterFile(
@@ -27,6 +27,28 @@ test.for([
   ["its permit and a membership marker", [PERMIT, `changed-${clusterIdOf(FILE)}`], false],
 ] as const)("whether a node with %s may bootstrap", ([, names, may]) => {
   expect(bootstrapEvidence(FILE, { data: directoryWith(names) }) === undefined).toBe(may);
+});
+
+test.for([
+  [-0.01, "has passed"],
+  [1, undefined],
+  [25, "more than 24 hours ahead"],
+] as const)("a deadline in %d hours is read from the present cluster file", ([hours, refusal]) => {
+  const data = directoryWith([]);
+  const places = { data, clusterFile: join(data, "cluster.json") };
+  const bootstrapUntil = new Date(Date.now() + hours * 3_600_000).toISOString();
+  writeFileSync(places.clusterFile, formatClusterFile({ ...FILE, bootstrapUntil }));
+  expect(bootstrapEvidence(FILE, places)).toEqual(refusal && expect.stringContaining(refusal));
+  for (const text of ["{", formatClusterFile({ ...FILE, cluster: "b".repeat(40), bootstrapUntil })]) {
+    writeFileSync(places.clusterFile, text);
+    expect(bootstrapEvidence({ ...FILE, bootstrapUntil }, places)).toContain("has no permit");
+  }
+});
+
+test("a permit can be given twice, and before the data directory exists", () => {
+  const data = join(directoryWith([]), "new");
+  for (let times = 0; times < 2; times++) grantBootstrapPermit(data, FILE);
+  expect(readdirSync(data)).toEqual([PERMIT]);
 });
 
 test("a node removes only its own permit", () => {

@@ -1,16 +1,31 @@
 /**
- * A bootstrap permit lets an empty node bootstrap although its cluster file says `begun`. The installer of `sherd init`
- * creates it next to the node's directory, so it is lost with the disk. The node removes it when it becomes a member.
+ * A bootstrap permit lets an empty node bootstrap although its cluster file says `begun`. Whoever creates a cluster writes
+ * it next to the nodes' directories, so it is lost with the disk. A node removes it when it becomes a member.
  * Hosts that lose their data later therefore never form a second, empty cluster.
  */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import type { ClusterFile } from "../planning/cluster-file.ts";
-import { syncDirectory } from "./durable-file.ts";
+import { ensureDirectory, syncDirectory } from "./durable-file.ts";
+
+const PREFIX = "new-cluster-";
 
 /** `data` is the parent of the nodes' directories. Only the file's name matters. */
-const permitPath = (data: string, { cluster }: ClusterFile): string => join(data, `new-cluster-${cluster}`);
+const permitPath = (data: string, { cluster }: ClusterFile): string => join(data, PREFIX + cluster);
+
+export const isBootstrapPermit = (name: string): boolean => name.startsWith(PREFIX);
+
+/** Durably writes the permit, and creates `data` if necessary. Throws the file system's errors. */
+export function grantBootstrapPermit(data: string, file: ClusterFile): void {
+  ensureDirectory(data);
+  // An exclusive creation follows no link, so root can safely write into the directory of the node's user.
+  if (!hasBootstrapPermit(data, file))
+    writeFileSync(permitPath(data, file), "This file lets an empty node bootstrap its cluster, once.\n", {
+      flag: "wx",
+    });
+  syncDirectory(data);
+}
 
 export const hasBootstrapPermit = (data: string, file: ClusterFile): boolean => existsSync(permitPath(data, file));
 
@@ -19,7 +34,8 @@ export function removeBootstrapPermit(data: string, file: ClusterFile | undefine
   if (file === undefined || !hasBootstrapPermit(data, file)) return;
   const path = permitPath(data, file);
   try {
-    rmSync(path);
+    // Another node of this host may be removing it too.
+    rmSync(path, { force: true });
     syncDirectory(data);
   } catch (cause) {
     const advice = `Let the node's user write to ${data}, and start the node again.`;

@@ -210,10 +210,10 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   };
 }
 
-/** The permit goes first, so that no crash leaves it beside data. */
+/** After a crash in between, the next start removes the permit. The other order would leave neither a permit nor a member. */
 function recordBootstrap({ joinState }: NodeConfig, disk: Disk): void {
-  joinState?.removePermit();
   disk.writeFile(BOOTSTRAPPED, new Uint8Array(0));
+  joinState?.removePermit();
 }
 
 function openEventLog(env: Env, dataDirectory: string, cleanup: CleanupStack): EventLog {

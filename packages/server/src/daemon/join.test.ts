@@ -14,7 +14,9 @@ test("an empty node that the running cluster refuses loses its permit to bootstr
   const joinState: JoinState = {
     plan: { cluster: config.clusterId, node: config.nodeId },
     token: undefined,
-    begun: undefined,
+    begun: () => undefined,
+    begunAdvice: "",
+    onNoCluster: () => expect.unreachable(),
     otherPlans: () => [],
     onOperatorNeeded: () => false,
     removePermit: vi.fn(),

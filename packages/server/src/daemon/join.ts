@@ -12,16 +12,16 @@ const JOIN_RETRY_MS = 1_000;
 const REFUSALS_MIN = 2;
 /** The number of rounds after which a node that cannot bootstrap reports that it reached no member of the cluster. */
 const ATTEMPTS_MAX = 30;
-const BEGUN_ADVICE =
-  "If any node still has its data, start it and check the addresses. If the cluster comes from `sherd init` and has never run, run `install --new-cluster` on each of its hosts. If all data is lost, create a new cluster file with `sherd plan`, empty the data directories, and restore a backup (docs/guide/backup.md, After the loss of all nodes).";
+/** The number of rounds without a member's reply after which an initial node says that it lacks a permit. */
+const SILENT_ROUNDS_MIN = 5;
 
 /**
  * Decides whether a node with a new directory joins or bootstraps, and returns its final configuration.
  *
  * The node sends a join request to every seed. Its name may belong to a node whose directory was lost. In that case it
  * rejoins under a new id, which has cast no votes and acknowledged no entries. If no seed knows of an existing cluster,
- * the node bootstraps together with the others in its cluster file. Throws SHERD_DATA_EMPTIED or SHERD_JOIN_REFUSED if
- * the cluster rejects the node.
+ * the node bootstraps together with the others in its cluster file, or waits if that needs a permit. Throws
+ * SHERD_DATA_EMPTIED or SHERD_JOIN_REFUSED if the cluster rejects the node.
  */
 export async function joinOrBootstrap(
   config: NodeConfig,
@@ -30,9 +30,11 @@ export async function joinOrBootstrap(
 ): Promise<NodeConfig> {
   const { joinState } = config;
   const alone = config.seeds.length === 0;
-  if (joinState === undefined || (alone && joinState.begun === undefined)) return config;
-  for (let attempts = 1, refusals = 0; ; attempts += 1) {
+  if (joinState === undefined || (alone && joinState.begun() === undefined)) return config;
+  for (let attempts = 1, refusals = 0, silences = 0; ; attempts += 1) {
     const { verdicts, otherPlan } = await askWithAnyPlan(joinState, (state) => ask(config, state, env, network));
+    const begun = joinState.begun();
+    silences = verdicts.every(({ kind }) => kind === "begin") ? silences + 1 : 0;
     // Only a cluster that exists gives these replies.
     if (verdicts.some(({ kind }) => kind === "in" || kind === "no")) joinState.removePermit();
     const admitted = verdicts.find(({ kind }) => kind === "in");
@@ -48,20 +50,32 @@ export async function joinOrBootstrap(
     } else if (other !== undefined) {
       const detail = `${other.detail}, a node of cluster ${other.cluster}, uses an address listed in the cluster file of ${config.name}.`;
       throw new SherdError("SHERD_PEER_OTHER_CLUSTER", detail);
-    } else if (joinState.plan !== undefined && mayBootstrap(verdicts, joinState.begun !== undefined)) {
+    } else if (joinState.plan !== undefined && mayBootstrap(verdicts, begun !== undefined)) {
       if (otherPlan === undefined) return config;
       joinState.recordPlan(otherPlan);
       return { ...config, plan: otherPlan, clusterId: otherPlan.clusterId };
-    } else if (alone || attempts >= ATTEMPTS_MAX) {
-      const asked = alone
-        ? `${config.name} has no address of another node (--seeds)`
-        : `No node at ${config.seeds.join(", ")} could admit ${config.name}`;
-      const why = `${asked}${joinState.begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${joinState.begun}`}.`;
-      const advice = joinState.begun === undefined ? undefined : BEGUN_ADVICE;
-      if (!joinState.onOperatorNeeded(why)) throw new SherdError("SHERD_UNREACHABLE", why, { advice });
+    } else {
+      reportNoMember(config, joinState, { begun, attempts, silences });
     }
     await sleep(JOIN_RETRY_MS);
   }
+}
+
+/** Says why the node waits, once it has asked for long enough. Throws SHERD_UNREACHABLE if it must not wait any longer. */
+function reportNoMember(
+  { name, seeds }: NodeConfig,
+  state: JoinState,
+  { begun, attempts, silences }: { begun: string | undefined; attempts: number; silences: number },
+): void {
+  const alone = seeds.length === 0;
+  const isolated = state.plan === undefined ? "has no address of another node (--seeds)" : "has no data";
+  const asked = alone ? `${name} ${isolated}` : `No node at ${seeds.join(", ")} could admit ${name}, which has no data`;
+  const why = `${asked}${begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${begun}`}.`;
+  const advice = begun === undefined ? undefined : state.begunAdvice;
+  const lacksPermit = begun !== undefined && state.plan !== undefined && (alone || silences >= SILENT_ROUNDS_MIN);
+  if (lacksPermit && state.onNoCluster(`${why} ${advice}`)) return;
+  if ((alone || attempts >= ATTEMPTS_MAX) && !state.onOperatorNeeded(why))
+    throw new SherdError("SHERD_UNREACHABLE", why, { advice });
 }
 
 /** If a running cluster does not recognize the node's own plan, tries the other plans. */

@@ -4,7 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { encodeMap, membershipOf, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
+import { formatClusterFile, readClusterFile } from "../planning/cluster-file.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
+import { hasBootstrapPermit, removeBootstrapPermit } from "./bootstrap-permit.ts";
+import { bootstrapEvidence } from "./earlier-bootstrap.ts";
 import { type LocalCluster, type LocalClusterOptions, openLocalCluster } from "./local-cluster.ts";
 import { checkPortsFree } from "./ports.ts";
 
@@ -37,6 +40,24 @@ test("the first start creates three nodes with consecutive ports, and the second
   const second = await begin();
   expect(second.created).toBe(false);
   expect(second.file).toEqual(first.file);
+});
+
+test("only the start that creates the cluster permits it to form, also if its file did not say `begun`", async () => {
+  const { file, path } = await begin();
+  const refusal = (): string | undefined => bootstrapEvidence(readClusterFile(path), { data: data() });
+  // The first start was killed before a node had bootstrapped.
+  await begin();
+  expect(refusal()).toBeUndefined();
+  removeBootstrapPermit(data(), file);
+  writeFileSync(path, formatClusterFile({ ...file, begun: undefined }));
+  await begin();
+  expect(refusal()).toContain("has no permit");
+});
+
+test("a start that was killed between the permit and the cluster file is repeated", async () => {
+  rmSync((await begin()).path);
+  const { created, file } = await begin();
+  expect([created, hasBootstrapPermit(data(), file)]).toEqual([true, true]);
 });
 
 test("a later start may change the ports, and the change persists", async () => {

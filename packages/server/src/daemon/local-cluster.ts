@@ -24,6 +24,7 @@ import {
 } from "../planning/cluster-file.ts";
 import { defaultShards, type PresetName, presetFieldOf } from "../planning/preset.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
+import { grantBootstrapPermit, isBootstrapPermit } from "./bootstrap-permit.ts";
 import { usingDirectory } from "./data-directory.ts";
 import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
@@ -71,7 +72,7 @@ export interface LocalCluster {
   readonly created: boolean;
   /** The given or remembered mode, if any. */
   readonly respPortMode: RespPortMode | undefined;
-  /** Durably writes the cluster file and the mode. Call it after all checks for the start have passed. */
+  /** Durably writes the cluster file, the mode, and the permit of a new cluster. Call it after all checks for the start have passed. */
   save(): Promise<void>;
   release(): Promise<void>;
 }
@@ -92,13 +93,15 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       const found = existsSync(path) ? readClusterFile(path) : undefined;
       const asked = found === undefined ? newCluster(options) : sameCluster(found, options, path);
       const placed = await withPickedPorts(asked, options.listen);
-      const file = checkClusterFile(placed, found === undefined ? "The cluster" : path);
+      const file = checkClusterFile({ ...placed, begun: true }, found === undefined ? "The cluster" : path);
       const respPortMode =
         options.respPortMode ?? RESP_PORT_MODES.find((mode) => existsSync(modePath(options.data, mode)));
       const keepsMode = respPortMode === "single" || file.preset !== undefined;
       const save = (): Promise<void> =>
         usingDirectory(options.data, () => {
           saveMode(options.data, keepsMode ? respPortMode : undefined);
+          // The permit comes first, because a start that finds the cluster file gives none.
+          if (found === undefined) grantBootstrapPermit(options.data, file);
           writeFileDurably(path, formatClusterFile(file));
         });
       const running = { ...file, nodes: remainingNodesOf(file, options.data) };
@@ -149,6 +152,7 @@ function checkForeign(data: string): void {
     name === LOCK_DIRECTORY ||
     name === CLUSTER_FILE + TEMP_SUFFIX ||
     name.startsWith(MODE_FILE_PREFIX) ||
+    isBootstrapPermit(name) ||
     isMembershipMarker(name);
   const foreign = readdirSync(data).filter((name) => !ours(name) && !belongsToVolume(name));
   if (foreign.length === 0) return;

@@ -68,8 +68,12 @@ export interface JoinState {
   readonly otherPlans: () => readonly ClusterMap[];
   /** Durably replaces the directory's plan with one of `otherPlans`. */
   readonly recordPlan: (plan: ClusterMap) => void;
-  /** The evidence that the cluster is already bootstrapped, so this node must join it. Undefined if there is none. */
-  readonly begun: string | undefined;
+  /** Returns why the node must join and not bootstrap, if it must. A permit can change the result at any time. */
+  readonly begun: () => string | undefined;
+  /** What an operator can do if `begun` has a result, and no member answers. */
+  readonly begunAdvice: string;
+  /** Reports that the node waits for a member or a permit. Returns false if the node must fail instead. */
+  readonly onNoCluster: (why: string) => boolean;
   /** Called when the node needs an operator's action to join. Returns true to keep waiting, or false to fail. */
   readonly onOperatorNeeded: (why: string) => boolean;
   /** Durably removes the node's bootstrap permit, if it has one. It is called once the cluster is known to exist. */

@@ -20,7 +20,7 @@ import { threadPoolWarning } from "../platform/thread-pool.ts";
 import { removeBootstrapPermit } from "./bootstrap-permit.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { defaultBudgetOnMachine } from "./default-budget.ts";
-import { bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
+import { adviceWithoutCluster, bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
 import { exitCodeOf } from "./exit-code.ts";
 import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
@@ -175,7 +175,7 @@ async function run(
     furtherListenHosts,
     plan: identity.plan,
     seeds: seedsOf(file, options),
-    joinState: directory.isNew ? joinState(directory, file, options, lifecycle) : undefined,
+    joinState: directory.isNew ? joinState(directory, file, options, lifecycle, host) : undefined,
     logger: log.logger,
     ...(users !== undefined && { users, hasAclFile: userSettings?.aclFile !== undefined }),
     fatal: lifecycle.fatal,
@@ -249,13 +249,21 @@ function joinState(
   file: ClusterFile | undefined,
   options: NodeOptions,
   lifecycle: NodeLifecycle,
+  host: HostProcess,
 ): JoinState {
   const { join, patient = false } = options;
   return {
     plan: identity.plan.nodes.size === 0 ? undefined : { cluster: identity.plan.clusterId, node: identity.node },
     otherPlans: () => (file === undefined ? [] : otherPlansOf(file, identity.plan)),
     recordPlan,
-    begun: file === undefined ? undefined : bootstrapEvidence(file, options),
+    begun: () => (file === undefined ? undefined : bootstrapEvidence(file, options)),
+    begunAdvice: adviceWithoutCluster(options),
+    onNoCluster: (why) => {
+      // The program of an embedded node awaits its start, and would never learn why that does not end.
+      if (host.failed !== undefined) return false;
+      lifecycle.reportWaiting(why);
+      return true;
+    },
     token: join?.token ?? (file === undefined ? undefined : joinTokenOf(file.cluster)),
     onOperatorNeeded: (why) => {
       if (patient) lifecycle.reportWaiting(why);

@@ -68,8 +68,10 @@ export interface ClusterFile {
   readonly nodes: readonly ClusterFileNode[];
   /** Without it, the replicas are dealt out to the nodes in the order of their names. */
   readonly assignment?: Assignment | undefined;
-  /** True if the cluster is already bootstrapped. A node with an empty directory then waits to be admitted. */
+  /** True if a node with an empty directory must wait to be admitted, unless it has a permit to bootstrap. */
   readonly begun?: true | undefined;
+  /** Until this time, in ISO 8601, all nodes have that permit. It is for deployments that cannot run a command once. */
+  readonly bootstrapUntil?: string | undefined;
   /** The cluster's RESP port, if `sherd start` runs its proxy there. The nodes ignore it. */
   readonly proxyPort?: number | undefined;
 }
@@ -124,6 +126,7 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
       .strictObject({ meta: groupSchema, shards: z.array(groupSchema).min(1).max(ASSIGNED_SHARDS_MAX) })
       .optional(),
     begun: z.literal(true).optional(),
+    bootstrapUntil: z.iso.datetime({ offset: true }).optional(),
     proxyPort: port.optional(),
   })
   .superRefine((file, context) => {
@@ -274,9 +277,10 @@ export function readClusterFile(path: string): ClusterFile {
 export function formatClusterFile(file: ClusterFile): string {
   const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
   const begun = file.begun === true ? '  "begun": true,\n' : "";
+  const until = file.bootstrapUntil === undefined ? "" : `  "bootstrapUntil": "${file.bootstrapUntil}",\n`;
   const preset = file.preset === undefined ? "" : `  "preset": "${file.preset}",\n`;
   const proxy = file.proxyPort === undefined ? "" : `  "proxyPort": ${file.proxyPort},\n`;
-  return `{\n  "cluster": "${file.cluster}",\n${begun}${preset}${proxy}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
+  return `{\n  "cluster": "${file.cluster}",\n${begun}${until}${preset}${proxy}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
 }
 
 function formatAssignment({ assignment }: ClusterFile): string {

@@ -107,7 +107,7 @@ function missingBegun({ nodes }: Evidence): SetupNote | undefined {
     unreadable.length === 0 ? "" : ` The file of ${listed(unreadable)} is unreadable or invalid: repair it.`;
   return {
     text: `\`"begun": true\` in the cluster file of ${listed(namesOf(lacking))}.`,
-    advice: `Add it, or set \`bootstrap.done=true\` with Helm. No restart is needed.${repair}`,
+    advice: `Add it, or upgrade the Helm chart. Nodes that have all lost their data then wait, instead of forming an empty cluster. No restart is needed.${repair}`,
     nodes: namesOf(lacking),
   };
 }

@@ -11,8 +11,16 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { type ClusterFileNode, checkClusterFile, DEFAULT_PORTS, portsFrom } from "../../planning/cluster-file.ts";
+import {
+  type ClusterFileNode,
+  checkClusterFile,
+  DEFAULT_PORTS,
+  formatClusterFile,
+  portsFrom,
+  readClusterFile,
+} from "../../planning/cluster-file.ts";
 import { bundle } from "../../platform/disk/testing/bundle.ts";
+import { bootstrapEvidence } from "../earlier-bootstrap.ts";
 import { HostAgent } from "./host-agent.ts";
 import { HostedNode } from "./hosted-node.ts";
 import type { NodeReport, NodeState } from "./protocol.ts";
@@ -94,6 +102,19 @@ test("a node is restarted after a crash, but not after stop or kill", async () =
   await becomes("ready");
   expect(await machine.kill(n1)).toMatchObject({ state: "stopped", begun: true });
   expect((await machine.logs(n1)).text).toBe("the fake log\n");
+});
+
+test("only the creation permits the nodes to form their cluster, also in a location of an older agent", async () => {
+  const [clusterFile, data] = [join(storage, "demo", "cluster.json"), join(storage, "demo", "data")];
+  const refusal = (): string | undefined => bootstrapEvidence(readClusterFile(clusterFile), { data });
+  expect(refusal()).toBeUndefined();
+  rmSync(data, { recursive: true });
+  expect(refusal()).toContain("has no permit");
+  await machine.close();
+  writeFileSync(clusterFile, formatClusterFile(file));
+  machine = await open();
+  expect(await machine.add({ location: "demo", file, nodes: ["n1"] })).toEqual({ made: false });
+  expect(refusal()).toContain("has no permit");
 });
 
 test("the next agent adopts a running process, detects that it hangs, stops it, and notices its exit", async () => {

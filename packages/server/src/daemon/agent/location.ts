@@ -11,6 +11,7 @@ import {
   nodeSchema,
   readClusterFile,
 } from "../../planning/cluster-file.ts";
+import { grantBootstrapPermit } from "../bootstrap-permit.ts";
 import { ensureDirectory, renameDurably, writeFileDurably } from "../durable-file.ts";
 import { socketText } from "../ports.ts";
 
@@ -86,7 +87,9 @@ export class Location {
     const read = nodesSchema.safeParse(json);
     if (!read.success) throw new SherdError("SHERD_CONFIG_INVALID", `${path}: ${describeIssues(read.error)}.`);
     const clusterFile = join(storage, name, CLUSTER_FILE);
-    const file = existsSync(clusterFile) ? readClusterFile(clusterFile) : undefined;
+    if (!existsSync(clusterFile)) return new Location(storage, name, undefined, read.data.nodes);
+    const { begun, ...file } = readClusterFile(clusterFile);
+    if (begun === undefined) writeClusterFile(join(storage, name), file);
     return new Location(storage, name, file, read.data.nodes);
   }
 
@@ -106,9 +109,12 @@ export class Location {
     // A failed attempt may have left this directory, for example because the disk was full.
     rmSync(unfinished, { recursive: true, force: true });
     mkdirSync(unfinished, { mode: PRIVATE });
-    if (file !== undefined) writeFileDurably(join(unfinished, CLUSTER_FILE), formatClusterFile(file));
     writeNodes(unfinished, placed);
     ensureDirectory(join(unfinished, "data"));
+    if (file !== undefined) {
+      writeClusterFile(unfinished, file);
+      grantBootstrapPermit(join(unfinished, "data"), file);
+    }
     renameDurably(unfinished, made.#path);
     return made;
   }
@@ -180,7 +186,7 @@ export class Location {
     const hosts = new Map(nodes.map(({ name, host }) => [name, host]));
     const moved = (node: ClusterFileNode): ClusterFileNode => ({ ...node, host: hosts.get(node.name) ?? node.host });
     const file = this.#file && { ...this.#file, nodes: this.#file.nodes.map(moved) };
-    if (file !== undefined) writeFileDurably(join(this.#path, CLUSTER_FILE), formatClusterFile(file));
+    if (file !== undefined) writeClusterFile(this.#path, file);
     const placed = [...this.#placed.values()].map(({ node, joining, ...rest }): NodeEntry => {
       // If this host's nodes knew only each other's new addresses, they would not find the rest of the cluster.
       const other = nodes.find(({ name }) => !this.#placed.has(name)) ?? nodes.find(({ name }) => name !== node.name);
@@ -218,6 +224,11 @@ export class Location {
     if (placed === undefined) this.#placed.delete(name);
     else this.#placed.set(name, placed);
   }
+}
+
+/** Only the copy on disk says `begun`. An older agent writes no permit, so a file that is passed on to it must not need one. */
+function writeClusterFile(path: string, file: ClusterFile): void {
+  writeFileDurably(join(path, CLUSTER_FILE), formatClusterFile({ ...file, begun: true }));
 }
 
 function writeNodes(path: string, nodes: readonly NodeEntry[]): void {

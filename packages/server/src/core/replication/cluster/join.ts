@@ -59,5 +59,5 @@ export function mayTakePlannedId({ nodes, membership }: ClusterMap, { info, plan
  * cluster that still runs on other hosts would bootstrap it a second time.
  */
 export const mayBootstrap = (replies: readonly JoinReply[], clusterExists: boolean): boolean =>
-  replies.every(({ kind }) => kind === "free" || (kind === "begin" && !clusterExists)) &&
-  (!clusterExists || replies.length > 0);
+  replies.every(({ kind }) => kind === "free" || kind === "begin") &&
+  (!clusterExists || replies.some(({ kind }) => kind === "free"));
