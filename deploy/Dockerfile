@@ -16,5 +16,6 @@ VOLUME /var/lib/sherd
 WORKDIR /var/lib/sherd
 # The RESP, cluster, gRPC, peer and HTTP ports.
 EXPOSE 6379 7379 7000 7100 7080
-ENTRYPOINT ["sherd"]
-CMD ["node", "--config", "/etc/sherd/sherd.yaml"]
+# Without arguments, a container runs the node of a mounted /etc/sherd, and otherwise a whole cluster.
+ENTRYPOINT ["sh", "-c", "if [ $# -gt 0 ]; then :; elif [ -d /etc/sherd ]; then set -- node --config /etc/sherd/sherd.yaml; else set -- start; fi; exec sherd \"$@\"", "sherd"]
+CMD []

@@ -1,7 +1,7 @@
 /** Runs the files of deploy/ with the same commands, settings and paths, in a temporary directory and on loopback. */
 
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -17,65 +17,30 @@ import { parseClusterFile } from "../../packages/server/src/planning/index.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { ActivatedProxy } from "../harness/activated-proxy.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { COMPOSE, DEPLOY, deployText, imageArguments, instruction } from "../harness/deployments.ts";
 import { askRaw } from "../harness/proxy.ts";
 import { eventually } from "../harness/wait.ts";
 
-const DEPLOY = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const CLI = fileURLToPath(new URL("../../packages/server/bin/sherd.cjs", import.meta.url));
-const textOf = (name: string): string => readFileSync(join(DEPLOY, name), "utf8");
 
 /** `Key=value` lines; no key that is read here occurs twice. */
 const unitOf = (name: string): Map<string, string> =>
   new Map(
-    textOf(name)
+    deployText(name)
       .split("\n")
       .filter((line) => /^\w+=/.test(line))
       .map((line) => [line.slice(0, line.indexOf("=")), line.slice(line.indexOf("=") + 1)]),
   );
 const unit = unitOf("sherd.service");
 
-/** The last instruction of that name, which is the final image's. */
-function instruction(name: string): string {
-  const lines = textOf("Dockerfile").split("\n");
-  const found = lines.findLast((line) => line.startsWith(`${name} `));
-  if (found === undefined) throw new Error(`the Dockerfile has no ${name}`);
-  return found.slice(name.length + 1);
-}
-
-interface ComposeFile {
-  readonly services: {
-    readonly node: {
-      readonly build: { readonly context: string; readonly dockerfile: string };
-      readonly stop_grace_period: string;
-      readonly ulimits: { readonly nofile: number };
-      readonly environment: Readonly<Record<string, string>>;
-      readonly ports: readonly string[];
-      readonly volumes: readonly string[];
-    };
-  };
-  readonly volumes: Readonly<Record<string, unknown>>;
-}
-const compose = parse(textOf("compose.yaml")) as ComposeFile;
-const service = compose.services.node;
-
+const { node: service, proxy: proxyService } = COMPOSE.services;
 const commandOfUnit = (unit.get("ExecStart") ?? "").split(" ");
-const commandOfImage = [
-  ...(JSON.parse(instruction("ENTRYPOINT")) as string[]),
-  ...(JSON.parse(instruction("CMD")) as string[]),
-];
 
 test("three machines form a cluster, one with the systemd unit and two with the compose file", async () => {
   const top = mkdtempSync(join(tmpdir(), "sherd-deploy-"));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   const names = ["a", "b", "c"];
-  const planned = await printedPlan(
-    "--preset",
-    "redis",
-    "--shards",
-    "5",
-    "--nodes",
-    names.map((name, at) => `${name}=127.0.0.${at + 1}`).join(","),
-  );
+  const planned = await printedPlan("--nodes", names.map((name, at) => `${name}=127.0.0.${at + 1}`).join(","));
   const plan = parseClusterFile(planned, "sherd plan");
   const nodes = await Promise.all(
     plan.nodes.map(async (node) => {
@@ -86,41 +51,53 @@ test("three machines form a cluster, one with the systemd unit and two with the 
   const authority = await TestAuthority.create();
 
   const started: SherdProcess[] = [];
-  for (const name of names) {
+  const proxyPorts = await freePorts(names.length);
+  const proxies: SherdProcess[] = [];
+  for (const [at, name] of names.entries()) {
     /** The machine's own root directory. */
     const placed = (text: string): string =>
       text.replaceAll(/\/(?:etc|var\/lib)\/sherd/g, (path) => join(top, name, path));
     const settings = placed("/etc/sherd");
     mkdirSync(settings, { recursive: true });
     mkdirSync(placed("/var/lib/sherd"), { recursive: true });
-    writeFileSync(join(settings, "sherd.yaml"), placed(textOf("sherd.yaml")).replace(/^name: a\b/m, `name: ${name}`));
+    writeFileSync(
+      join(settings, "sherd.yaml"),
+      placed(deployText("sherd.yaml")).replace(/^name: a\b/m, `name: ${name}`),
+    );
     writeFileSync(join(settings, "cluster.json"), JSON.stringify({ ...plan, nodes }));
     const { cert, key, ca } = await authority.issue(name);
     copyFileSync(cert, join(settings, "node.pem"));
     copyFileSync(key, join(settings, "node.key"));
     copyFileSync(ca, join(settings, "ca.pem"));
 
-    const [program, ...args] = name === "a" ? commandOfUnit : commandOfImage;
-    expect(program).toBe("sherd");
-    const environment = name === "a" ? {} : service.environment;
-    const variables = Object.entries(environment).map(
-      ([key, value]) => `${key}=${value.replace("0.0.0.0", "127.0.0.1")}`,
+    const [respPort, httpPort] = await freePorts(2);
+    const variables = Object.entries(name === "a" ? {} : service.environment).map(
+      ([key, value]) => `${key}=${value.replace("0.0.0.0", "127.0.0.1").replace("6380", `${respPort}`)}`,
     );
+    const launch = (args: readonly string[]): SherdProcess => {
+      const child = new SherdProcess(args.map(placed), ["env", ...variables]);
+      onTestFinished(async ({ task }) => {
+        if (task.result?.state === "fail") console.error(`--- ${name}\n${child.output}`);
+        await child.signal("SIGKILL");
+      });
+      return child;
+    };
     // `--supervised`: it says when it is ready, and ends with this process.
-    const node = new SherdProcess([...args.map(placed), "--supervised"], ["env", ...variables]);
-    onTestFinished(async ({ task }) => {
-      if (task.result?.state === "fail") console.error(`--- ${name}\n${node.output}`);
-      await node.signal("SIGKILL");
-    });
-    started.push(node);
+    started.push(launch([...(name === "a" ? commandOfUnit.slice(1) : service.command), "--supervised"]));
+    expect((await launch(["permit", "--config", "/etc/sherd/sherd.yaml"]).exited).code).toBe(0);
+    const ports = ["--listen", `127.0.0.1:${proxyPorts[at]}`, "--http-listen", `127.0.0.1:${httpPort}`];
+    if (name !== "a") proxies.push(launch([...proxyService.command, ...ports, "--supervised"]));
   }
-  await Promise.all(started.map((node) => node.ready));
+  await Promise.all([...started, ...proxies].map((child) => child.ready));
 
   const { cert, key, ca } = await authority.issue("client", { usage: "client" });
   const tls = ["--tls", "--ca", ca, "--cert", cert, "--key", key];
   expect(await sherd("put", "greeting", "hello", "--port", `${nodes[0]?.respPort}`, ...tls)).toMatchObject({ code: 0 });
-  const read = await sherd("get", "greeting", "--port", `${nodes[2]?.respPort}`, ...tls);
-  expect(read).toEqual({ code: 0, output: "hello" });
+  // The proxy of a host outlives its node, and has the node's protection.
+  await started[2]?.signal("SIGKILL");
+  const read = ["get", "greeting", "--port", `${proxyPorts[2]}`];
+  expect(await sherd(...read, ...tls)).toEqual({ code: 0, output: "hello" });
+  expect(await sherd(...read, "--ca", ca)).toMatchObject({ code: 2 });
   for (const name of names) expect(existsSync(join(top, name, "var/lib/sherd", name, "identity.json"))).toBe(true);
 
   const backupUnit = unitOf("sherd-backup.service");
@@ -175,21 +152,31 @@ test("ports, paths and limits are those of the program", () => {
   ).nodes;
   const ports = [node?.respPort, node?.clusterPort, node?.grpcPort, node?.peerPort, node?.httpPort];
   expect(instruction("EXPOSE").split(" ").map(Number)).toEqual(ports);
-  expect(service.ports).toEqual(ports.map((port) => `${port}:${port}`));
+  const published = [...proxyService.ports, ...service.ports];
+  const ownRespPort = service.environment["SHERD_RESP_PORT"];
+  expect(published).toEqual([ports[0], ownRespPort, ...ports.slice(1)].map((port) => `${port}:${port}`));
+  expect(proxyService.environment).toEqual(service.environment);
+  expect(["sherd", ...service.command]).toEqual(commandOfUnit);
 
-  const { data } = parse(textOf("sherd.yaml")) as { data: string };
+  const { data } = parse(deployText("sherd.yaml")) as { data: string };
   expect(`/var/lib/${unit.get("StateDirectory")}`).toBe(data);
   expect(instruction("VOLUME")).toBe(data);
   // `sherd start` writes below the working directory.
   expect(instruction("WORKDIR")).toBe(data);
-  expect(service.volumes).toEqual(["/etc/sherd:/etc/sherd:ro", `${Object.keys(compose.volumes)[0]}:${data}`]);
-  expect(existsSync(resolve(DEPLOY, service.build.context, service.build.dockerfile))).toBe(true);
+  expect(service.volumes).toEqual(["/etc/sherd:/etc/sherd:ro", `${Object.keys(COMPOSE.volumes)[0]}:${data}`]);
+  expect(existsSync(resolve(DEPLOY, `${service.build?.context}`, `${service.build?.dockerfile}`))).toBe(true);
 
   expect(unit.get("RestartPreventExitStatus")).toBe(`2 ${EXIT_REFUSED}`);
   expect(Number(unit.get("TimeoutStopSec")) * 1_000).toBeGreaterThan(STOP_MS_MAX);
   expect(Number.parseInt(service.stop_grace_period, 10) * 1_000).toBeGreaterThan(STOP_MS_MAX);
   expect(Number(unit.get("LimitNOFILE"))).toBeGreaterThan(2 * CONNECTIONS_MAX);
   expect(service.ulimits.nofile).toBeGreaterThan(2 * CONNECTIONS_MAX);
+});
+
+test("without arguments, the image runs `sherd start`, or the node whose settings are mounted", () => {
+  expect(imageArguments()).toEqual(["start"]);
+  expect(imageArguments([], { mountsSettings: true })).toEqual(service.command);
+  expect(imageArguments(["get", "two words"], { mountsSettings: true })).toEqual(["get", "two words"]);
 });
 
 test("the template unit differs from the plain one only in the node's name", () => {
@@ -233,7 +220,7 @@ test.for([
   const path = join(directory, name);
   // systemd-analyze also checks that the program and the required units exist.
   for (const file of name.startsWith("sherd-proxy.") ? ["sherd-proxy.service", "sherd-proxy.socket"] : [name])
-    writeFileSync(join(directory, file), textOf(file).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
+    writeFileSync(join(directory, file), deployText(file).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
   const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
   if (verified.error !== undefined) skip("not run: systemd-analyze is not here");
   expect(verified).toMatchObject({ status: 0, stdout: "", stderr: "" });

@@ -10,7 +10,10 @@ import { parse } from "yaml";
 import { mapEventsOf } from "../../packages/server/src/core/node/cluster-map/map-events.ts";
 import type { ClusterMap } from "../../packages/server/src/core/replication/cluster/index.ts";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
+import { clusterIdOf } from "../../packages/server/src/planning/cluster-file.ts";
+import { presetVariantsOf } from "../../packages/server/src/planning/preset.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { chartDeployment } from "../harness/deployments.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { type Run, run } from "../harness/external-programs.ts";
 import { CHART, CLUSTER_ID, type Manifest, render, renderAll, settingsOf } from "../harness/kubernetes/chart.ts";
@@ -41,7 +44,9 @@ test.for([
 });
 
 test.for([
-  [[], 5, undefined],
+  [[], 1, "redis"],
+  [["bootstrap.preset=cluster"], 5, undefined],
+  [["image.tag=0.10.0"], 5, undefined],
   [["bootstrap.preset=redis"], 1, "redis"],
   [["bootstrap.preset=redis", "bootstrap.nodes=4", "replicaCount=4"], 2, "redis"],
   [["bootstrap.preset=redis", "bootstrap.shards=5"], 5, "redis"],
@@ -67,7 +72,7 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   }
   const all = await render(...SECURE, ...BACKUP, ...MONITOR);
   expect(Object.keys(all).sort().join(" ")).toBe(
-    "ConfigMap CronJob PodDisruptionBudget Service ServiceMonitor StatefulSet",
+    "ConfigMap CronJob Deployment PodDisruptionBudget Service ServiceMonitor StatefulSet",
   );
   const { terminationGracePeriodSeconds } = (all["StatefulSet"] as Manifest).spec.template.spec;
   expect(terminationGracePeriodSeconds).toBeGreaterThan(5 + 600 + STOP_MS_MAX / 1_000);
@@ -76,6 +81,7 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   await expect(render(...SECURE, "resources=null")).rejects.toThrow("Set resources.limits.memory");
   await expect(render(...SECURE, "backup.enabled=true")).rejects.toThrow("Set backup.existingClaim");
   await expect(render(...SECURE, "archive.enabled=true")).rejects.toThrow("Set either archive.url");
+  await expect(render(...SECURE, "bootstrap.until=tomorrow")).rejects.toThrow("must be a time in UTC");
   await expect(render(...SECURE, "bootstrap.id=")).rejects.toThrow("Set bootstrap.id");
   await expect(render(...SECURE, ...MUTUAL, "tls.clients=false")).rejects.toThrow("needs tls.existingSecret");
   await expect(render(...SECURE, ...MUTUAL, ...BACKUP, "tls.clientSecret=")).rejects.toThrow("Set tls.clientSecret");
@@ -102,7 +108,43 @@ test("more pods and `bootstrap.done` restart no pod", async ({ skip }) => {
   const [before, after] = [await render(...SECURE), await render(...SECURE, "replicaCount=9", "bootstrap.done=true")];
   expect(after["StatefulSet"]?.spec.template).toEqual(before["StatefulSet"]?.spec.template);
   const fileOf = ({ ConfigMap }: typeof before): object => JSON.parse(ConfigMap?.data?.["cluster.json"] as string);
-  expect(fileOf(after)).toEqual({ ...fileOf(before), begun: true });
+  expect(fileOf(after)).toEqual(fileOf(before));
+});
+
+const UNTIL = "2027-01-12T10:00:00Z";
+
+test.for([
+  [[], true, undefined],
+  [[`bootstrap.until=${UNTIL}`], true, UNTIL],
+  [[`bootstrap.until=${UNTIL}`, "bootstrap.done=true"], true, undefined],
+  // These nodes know no deadline.
+  [["image.tag=0.10.0", `bootstrap.until=${UNTIL}`], undefined, undefined],
+  [["image.tag=0.10.0", "bootstrap.done=true"], true, undefined],
+] as const)("without Helm's lookup, %j gives begun: %s, and the deadline %s", async ([values, ...fields], { skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { begun, bootstrapUntil } = (await chartDeployment(...values)).clusterFile;
+  expect([begun, bootstrapUntil]).toEqual(fields);
+});
+
+test.for([
+  [[], "proxy"],
+  [["bootstrap.preset=cluster"], "node"],
+  [["bootstrap.preset=cluster", "settings.respPortMode=single"], "proxy"],
+  [["bootstrap.preset=cluster", "proxy.enabled=true"], "proxy"],
+  [["settings.respPortMode=cluster"], "node"],
+  [["settings.reportedRole=elected"], "node"],
+  [["proxy.enabled=no"], "node"],
+  [["bootstrap.preset=redis", "image.tag=0.10.0"], "node"],
+] as const)("with %j, port 6379 leads to a %s, and the other ports to a node", async ([values, resp], { skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { targets } = await chartDeployment(...ARCHIVE, ...values);
+  expect(targets).toEqual({ 6379: [resp], 6380: ["node"], 7379: ["node"], 7000: ["node"], 7080: ["node"] });
+});
+
+test("a volume that was created without a preset accepts the cluster file of the default one", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const [old, { clusterFile }] = [await chartDeployment("image.tag=0.10.0"), await chartDeployment()];
+  expect(presetVariantsOf(clusterFile).map(clusterIdOf)).toContain(clusterIdOf(old.clusterFile));
 });
 
 test("pods of the 0.6.0 chart get a cluster file without the preset", async ({ skip }) => {
@@ -163,7 +205,9 @@ test("the NetworkPolicy opens the peer port only to nodes", async ({ skip }) => 
   const values = ["networkPolicy.enabled=true", "networkPolicy.clients[0].podSelector.matchLabels.app=shop"];
   const own = { "app.kubernetes.io/name": "sherd", "app.kubernetes.io/instance": "db" };
   const pods = (matchLabels: object) => ({ podSelector: { matchLabels } });
-  expect((await render(...SECURE, ...values))["NetworkPolicy"]?.spec).toHaveProperty("ingress", [
+  const { NetworkPolicy } = await render(...SECURE, ...values);
+  expect(NetworkPolicy?.spec).toHaveProperty("podSelector.matchExpressions.0.values", ["node", "proxy"]);
+  expect(NetworkPolicy?.spec).toHaveProperty("ingress", [
     { from: [pods({ ...own, "app.kubernetes.io/component": "node" })], ports: [{ port: 7100 }] },
     { from: [pods(own), pods({ app: "shop" })], ports: [6379, 7379, 7000, 7080].map((port) => ({ port })) },
   ]);
@@ -172,7 +216,7 @@ test("the NetworkPolicy opens the peer port only to nodes", async ({ skip }) => 
 test("a restore turns the backups and the archiver off", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
   const values = [...SECURE, ...BACKUP, ...BUCKET, "restore.from=archive", "restore.at=1799743267"];
-  const { CronJob, Deployment, Job } = await render(...values);
+  const { CronJob, Deployment, Job } = await render(...values, "proxy.enabled=false");
   expect([CronJob, Deployment]).toEqual([undefined, undefined]);
   expect(Job?.spec.template.spec.containers[0]).toMatchObject({
     command: ["node", "/scripts/restore.cjs", "s3://a/b", "--at=1799743267", "--users", "--settings"],
@@ -269,7 +313,7 @@ const PASSED = { code: 0, output: "" };
 
 test.for([
   ["upgrade", "settings.memoryMb=1000", "SHERD_CONFIG_INVALID"],
-  ["upgrade", "bootstrap.shards=2", "bootstrap.shards cannot change from 5 to 2"],
+  ["upgrade", "bootstrap.shards=2", "bootstrap.shards cannot change from 1 to 2"],
   ["upgrade", "replicaCount=3", "can cost a quorum: db-sherd-3."],
   ["rollback", "restore.from=backup", "That revision restores a backup"],
 ] as const)("the check refuses the %s to %s", async ([action, value, reason], { skip }) => {
@@ -278,23 +322,30 @@ test.for([
   expect(await podWithMember("db-sherd-3").check(action, four, [...four, value])).toEqual(refusal(reason));
 });
 
-test("only an upgrade can unset `bootstrap.done`", async ({ skip }) => {
+test("proxies are not put in front of a cluster that shows itself as one", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
-  const [pod, done] = [podWithMember("db-sherd-2"), ["bootstrap.done=true"]];
-  expect(await pod.check("rollback", done, [])).toEqual(refusal("lacks bootstrap.done"));
-  expect(await pod.check("rollback", done, done)).toEqual(PASSED);
-  expect(await pod.check("rollback", [], [])).toEqual(PASSED);
-  expect(await pod.check("upgrade", done, [])).toEqual(PASSED);
-  expect(await pod.check("sync", done, [])).toEqual(refusal("lacks bootstrap.done"));
-  expect(await pod.check("sync", [], done)).toEqual(PASSED);
+  const { cluster, call, env } = await startNode();
+  const [pod, old] = [podWithMember("db-sherd-2", env), ["image.tag=0.10.0"]];
+  const refused = refusal("set bootstrap.preset=cluster");
+  await call("CONFIG SET resp-port-mode cluster");
+  expect(await pod.check("sync", old, [])).toEqual(refused);
+  expect(await pod.check("sync", old, ["bootstrap.preset=cluster"])).toEqual(PASSED);
+  await call("CONFIG SET resp-port-mode single");
+  expect(await pod.check("sync", old, [])).toEqual(PASSED);
+  await cluster.kill(cluster.firstNode.name);
+  expect(await pod.check("sync", old, [])).toEqual(refused);
+  expect(await pod.check("sync", [...old, "bootstrap.preset=redis"], [])).toMatchObject({ code: 0 });
+  const oldImage = new JobPod(env, { "--version": "echo 0.10.0" });
+  expect(await oldImage.check("upgrade", old, [])).toEqual(refusal("need an image of 0.11.0"));
 });
 
 test("without Helm's lookup, the settings of 0.6.0's pods cannot change", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
-  const [pod, changed] = [podWithMember("db-sherd-2"), ["settings.logLevel=warn"]];
-  await pod.mount("live/legacy", []);
+  const [pod, same] = [podWithMember("db-sherd-2"), ["bootstrap.preset=cluster"]];
+  const changed = [...same, "settings.logLevel=warn"];
+  await pod.mount("live/legacy", same);
   expect(await pod.check("sync", undefined, changed)).toEqual(refusal("pods of the 0.6.0 chart"));
-  expect(await pod.check("sync", undefined, [])).toEqual(PASSED);
+  expect(await pod.check("sync", undefined, same)).toEqual(PASSED);
   expect(await pod.check("upgrade", undefined, changed)).toEqual(PASSED);
 });
 

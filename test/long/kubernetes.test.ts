@@ -104,7 +104,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     const facts = await site.must(`k exec db-sherd-0 -- sh -c 'echo $GREETING $(id -u) $(ls /extra/ca.crt)'
       k get service db-sherd -o jsonpath='{.spec.type} {.metadata.annotations.note} '
       k get networkpolicy -l team=shop -o name; k get pods -l team=shop,tier=data -o name | wc -l`);
-    expect(facts).toBe("hello 2000 /extra/ca.crt\nNodePort mine networkpolicy.networking.k8s.io/db-sherd\n3\n");
+    expect(facts).toBe("hello 2000 /extra/ca.crt\nNodePort mine networkpolicy.networking.k8s.io/db-sherd\n5\n");
     await site.underWriter("db-password", async () => {
       const pods = await site.must(NODE_PODS);
       expect(await site.must(`${UPGRADE} --set backup.enable=true`)).toContain("unknown values: backup.enable\n");
@@ -148,10 +148,12 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     await backUp(site, "before");
     await archived(site);
 
-    // Without bootstrap.done, pods that have lost their volumes form an empty cluster with the old id. A client writes to it.
     const claims = "pvc -l app.kubernetes.io/component=node";
     await site.must(`h get values db -o yaml > values.yaml; ${UPGRADE} --set bootstrap.done=false
       k scale statefulset db-sherd --replicas 0; k delete ${claims}; k scale statefulset db-sherd --replicas 3`);
+    await site.until("k logs db-sherd-0", /has no permit/);
+    // With a new deadline, the pods form an empty cluster with the old id. A client writes to it.
+    await site.must(`${UPGRADE} --wait --set bootstrap.until=$(date -u -d '1 hour' +%FT%TZ)`);
     await site.until("k logs deployment/db-sherd-archive -c archive", /Nothing is written to \/archive/);
     await site.must(`${SHERD} set stray write; k delete pod -l app.kubernetes.io/component=archive`);
     await site.until("k logs deployment/db-sherd-archive -c gate", /Nothing is written to \/archive/);
@@ -179,26 +181,28 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     expect(await site.refused("h rollback db 1")).toContain("That revision restores a backup");
   });
 
-  test("a release of 0.6.0 is upgraded with the preset, while an old pod restarts", async (context) => {
+  test("a release of 0.6.0 is upgraded and keeps its shape, while an old pod restarts", async (context) => {
     const { expect } = context;
     const site = await Site.create(context, BACKUPS);
     await site.createClaims("backups", "archive");
     const chart = join(await oldTree(), "deploy/helm/sherd");
-    const install = manual("Installing").replace("--set bootstrap.preset=redis", "");
-    await site.must(install.replaceAll("deploy/helm/sherd", chart));
+    await site.must(manual("Installing").replaceAll("deploy/helm/sherd", chart));
     await site.underWriter("db-password", async () => {
       expect(await site.refused(`${UPGRADE} --set bootstrap.shards=2`)).toContain("shards cannot change from 5 to 2");
+      expect(await site.refused(`${UPGRADE} --set bootstrap.preset=redis`)).toContain("set bootstrap.preset=cluster");
       const [upgrade, ...rest] = manual("Upgrading").replace("NEW", version).split("\n");
       // The partition holds the rollout, so that pod 0 is certain to be an old one.
       const partition = (at: number): string =>
         `k patch statefulset db-sherd -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":${at}}}}}'`;
-      await site.must(`${partition(3)}\n${upgrade} --set bootstrap.preset=redis --set settings.logLevel=info`);
+      await site.must(`${partition(3)}\n${upgrade} --set settings.logLevel=info`);
       await site.must(`k delete pod db-sherd-0; k wait --for create pod/db-sherd-0
         k wait --for condition=Ready pod/db-sherd-0 --timeout 90s`);
       expect(await site.must(`${SHERD} --version`)).toContain("0.6.0");
       await site.must(`${SHERD} wait --ready; ${partition(0)}\n${rest.join("\n")}`);
       expect(await site.must(`${SHERD} --version`)).toContain(version);
       expect(await site.must(`${UPGRADE} > /dev/null; k get configmap -o name`)).not.toMatch(/db-sherd$/m);
+      expect(await site.must("k exec db-sherd-0 -- cat /etc/sherd/cluster.json")).toContain('"shards": 5');
+      expect(await site.must("k get deployments -o name")).not.toContain("proxy");
       await archived(site);
       await backUp(site, "upgraded");
     });

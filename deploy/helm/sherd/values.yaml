@@ -16,14 +16,25 @@ replicaCount: 3
 bootstrap:
   # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
   id: ""
-  # Recommended: `redis` makes a new cluster behave like one Redis (docs/guide/install.md#the-preset). An existing cluster ignores it.
+  # What clients see: `redis` or `cluster` (docs/guide/install.md#the-preset). The default is that of the installed release, or else `redis`.
   preset: ""
   nodes: 3
-  # The default is 5, or with a preset the recommended number (docs/guide/sizing.md#how-many-shards).
+  # The default is the recommended number (docs/guide/sizing.md#how-many-shards), or 5 with the preset `cluster`.
   shards: null
   replicas: 3
-  # Set this once the cluster runs. Pods that have all lost their volumes then wait, instead of forming an empty cluster.
+  # Pods with empty volumes may form the cluster until this time, such as 2027-01-12T10:00:00Z, which must be at most 24 hours ahead.
+  # `helm install` allows one hour by default. Argo CD and `helm template` need this value.
+  until: ""
+  # Set this once the cluster runs. It ends that time at once, and a later installation with these values forms no cluster.
   done: false
+
+# The proxies behind port 6379 of the Service, which hide the failure of a node from clients (docs/run/proxy.md).
+proxy:
+  # The default is true if the nodes show one server, as with the preset `redis`. Otherwise port 6379 leads to the nodes.
+  enabled: null
+  replicaCount: 2
+  # The default requests 100m of CPU and 128Mi of memory, with a limit of 1536Mi, which covers the buffers of all clients.
+  resources: {}
 
 auth:
   # A Secret with the password of the default user. Editing it does not change the cluster's password.
@@ -83,7 +94,7 @@ commonAnnotations: {}
 podSecurityContext: {}
 containerSecurityContext: {}
 
-# Additions to the nodes' pods, in Kubernetes' own syntax.
+# Additions to the nodes' pods, in Kubernetes' own syntax. The proxies get them too, except the containers.
 podLabels: {}
 podAnnotations: {}
 extraEnv: []
@@ -111,10 +122,10 @@ service:
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
   externalTrafficPolicy: ""
-  # Fixed node ports, by the names resp, cluster, grpc and http.
+  # Fixed node ports, by the names resp, node-resp, cluster, grpc and http.
   nodePorts: {}
 
-# Limits who can connect to the nodes. The release's own pods always can, and only the nodes reach the peer port.
+# Limits who can connect to the nodes and the proxies. The release's own pods always can, and only the nodes reach the peer port.
 networkPolicy:
   enabled: false
   # The peers that reach the client ports and the HTTP port. The default is every pod of the namespace.

@@ -13,12 +13,20 @@ export interface Manifest {
     readonly endpoints: readonly [
       { readonly relabelings: readonly { readonly targetLabel: string; readonly replacement: string }[] },
     ];
+    readonly selector: Readonly<Record<string, unknown>>;
+    readonly ports: readonly { readonly port: number; readonly targetPort: string | number }[];
     readonly template: {
-      readonly metadata: { readonly annotations: Readonly<Record<string, string>> };
+      readonly metadata: Readonly<Record<"labels" | "annotations", Readonly<Record<string, string>>>>;
       readonly spec: {
         readonly terminationGracePeriodSeconds?: number;
         readonly securityContext: object;
-        readonly containers: readonly [{ readonly readinessProbe?: object }];
+        readonly containers: readonly [
+          {
+            readonly command: readonly string[];
+            readonly ports?: readonly { readonly name: string }[];
+            readonly readinessProbe?: object;
+          },
+        ];
       };
     };
   };

@@ -30,8 +30,7 @@ async function check(destination) {
       throw new Held(`Nothing is written to ${destination}, because a restore is running or has not succeeded.
 Repeat and end it, or give it up with restore.acceptUnfinished (docs/run/kubernetes.md#restoring).`);
     }
-    const { begun } = readConfig("cluster.json");
-    if (begun && (await connection.hasKeys())) return;
+    if (readConfig("release.json").done && (await connection.hasKeys())) return;
     // A cluster remembers that it has been backed up or archived. Its id cannot tell, because values may reuse one.
     const { timelines, backups } = report(["restore", destination, "--list"]);
     const lacksBackups = backups.length > 0 && !(await connection.hasBeenBackedUp());

@@ -53,11 +53,6 @@ function acceptedShards({ shards, preset, nodes, replicas }) {
 
 function checkBootstrap(before) {
   const after = JSON.parse(readFileSync(mounted("target/cluster.json"), "utf8"));
-  const mayBeRollback = isRollback || (isFromTemplate && !target.restores);
-  if (mayBeRollback && before.begun && !after.begun) {
-    throw new Error(`That revision lacks bootstrap.done, so pods that lose their volumes could form an empty cluster.
-Choose a later one, or upgrade with its values and bootstrap.done=true.`);
-  }
   const keepsShards =
     acceptedShards(before).every((shards) => acceptedShards(after).includes(shards)) ||
     (before.shards === after.shards && !before.preset);
@@ -75,6 +70,24 @@ A pod would refuse its volume at its next start. Keep the present values. \`sher
 Only if the pods already refuse the present values, and the new ones are those that created the volumes, add --no-hooks.`);
 }
 
+/** The templates cannot see what a running cluster shows, and know the image's version only from its tag. */
+async function checkProxy(before) {
+  if (!target.proxy) return;
+  if (/^0\.(\d|10)\./.test(sherd(["--version"]).stdout)) {
+    throw new Error("The proxies need an image of 0.11.0 or newer. Upgrade the image too, or set proxy.enabled=false.");
+  }
+  if (live.proxy || /^respPortMode: single$/m.test(readFileSync(mounted("target/sherd.yaml"), "utf8"))) return;
+  const info = await signedIn((connection) => connection.call("INFO", "cluster")).catch((error) => {
+    if (!(error instanceof Unreachable)) throw error;
+    return "";
+  });
+  // If the cluster does not say, its file is the best evidence.
+  const showsCluster = /^cluster_enabled:/m.test(info) ? /^cluster_enabled:1/m.test(info) : !before.preset;
+  if (!showsCluster) return;
+  throw new Error(`Port 6379 shows a Redis Cluster, and these values would put proxies in front of it, which need one server.
+If the cluster was created without the preset redis, set bootstrap.preset=cluster. Otherwise set proxy.enabled=false.`);
+}
+
 async function checkRestore() {
   if (!target.restores || live.restores) return;
   if (isRollback) throw new Error("That revision restores a backup, and would stop the backups. Choose a later one.");
@@ -83,7 +96,7 @@ async function checkRestore() {
     throw new Error(`The cluster has keys, and restore.from would stop its backups. A restore needs an empty cluster.
 Leave restore.from empty, and keep bootstrap.done (docs/run/kubernetes.md#restoring).`);
   } catch (error) {
-    // Pods that have lost their volumes do not answer until this upgrade unsets bootstrap.done.
+    // Pods that have lost their volumes do not answer until this upgrade permits them to form a cluster.
     if (!(error instanceof Unreachable)) throw error;
     console.log(`${error.message} The restore will fail if the cluster has keys.`);
   }
@@ -142,6 +155,7 @@ main(async () => {
     await checkRestoreEnd();
     checkBootstrap(JSON.parse(file));
     checkLegacySettings();
+    await checkProxy(JSON.parse(file));
     await checkMembers(live, target);
     await rotatePassword(live, target);
     await acceptUnfinishedRestore();

@@ -13,7 +13,12 @@ bootstrap:
   nodes: count
   shards: count
   replicas: count
+  until: optional
   done: boolean
+proxy:
+  enabled: boolean
+  replicaCount: count
+  resources:
 auth:
   existingSecret: optional
   passwordKey: optional

@@ -30,11 +30,22 @@
 {{- if or (not .Values.bootstrap.replicas) (gt (int .Values.bootstrap.replicas) (int .Values.bootstrap.nodes)) -}}
 {{- fail "bootstrap.replicas must be at least 1, and at most bootstrap.nodes." -}}
 {{- end -}}
-{{- if not (has (.Values.bootstrap.preset | default "") (list "" "redis")) -}}
-{{- fail "bootstrap.preset must be redis or empty." -}}
+{{- if not (has (.Values.bootstrap.preset | default "") (list "" "redis" "cluster")) -}}
+{{- fail "bootstrap.preset must be redis or cluster." -}}
 {{- end -}}
-{{- if and .Values.bootstrap.preset (regexMatch "^v?0[.][1-6]([.-]|$)" (toString .Values.image.tag)) -}}
+{{- if and (eq (toString .Values.bootstrap.preset) "redis") (regexMatch "^v?0[.][1-6]([.-]|$)" (toString .Values.image.tag)) -}}
 {{- fail "bootstrap.preset needs an image of 0.7.0 or newer." -}}
+{{- end -}}
+{{- with .Values.bootstrap.until -}}
+{{- if ne . (dateInZone "2006-01-02T15:04:05Z" (toDate "2006-01-02T15:04:05Z07:00" .) "UTC") -}}
+{{- fail "bootstrap.until must be a time in UTC, such as 2027-01-12T10:00:00Z." -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.proxy.enabled (include "sherd.isOldImage" .) -}}
+{{- fail "proxy.enabled needs an image of 0.11.0 or newer." -}}
+{{- end -}}
+{{- if eq (toString .Values.proxy.replicaCount) "0" -}}
+{{- fail "proxy.replicaCount must be at least 1. With proxy.enabled=false, clients reach the nodes directly." -}}
 {{- end -}}
 {{- if and .Values.auth.revokedSecret (eq (toString .Values.auth.revokedSecret) (toString .Values.auth.existingSecret)) -}}
 {{- fail "auth.revokedSecret must not be auth.existingSecret." -}}

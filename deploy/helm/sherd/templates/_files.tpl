@@ -1,7 +1,8 @@
-{{/* The cluster file. The arguments are the chart's context and the preset. */}}
+{{/* The cluster file. The arguments are the chart's context, and whether the file is for pods of the 0.6.0 chart. */}}
 {{- define "sherd.clusterFile" -}}
-{{- $preset := last . -}}
+{{- $isLegacy := last . -}}
 {{- with first . -}}
+{{- $preset := ternary "" (include "sherd.preset" .) $isLegacy -}}
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
 
@@ -17,7 +18,12 @@
 {{- end -}}
 {{- $_ := set $cluster "nodes" $nodes -}}
 {{- with $preset }}{{ $_ := set $cluster "preset" . }}{{ end -}}
-{{- if .Values.bootstrap.done }}{{ $_ := set $cluster "begun" true }}{{ end -}}
+{{- if not (or $isLegacy (include "sherd.isOldImage" .)) -}}
+{{- $_ := set $cluster "begun" true -}}
+{{- with include "sherd.bootstrapUntil" . }}{{ $_ := set $cluster "bootstrapUntil" . }}{{ end -}}
+{{- else if .Values.bootstrap.done -}}
+{{- $_ := set $cluster "begun" true -}}
+{{- end -}}
 {{- toPrettyJson $cluster -}}
 {{- end -}}
 {{- end -}}
@@ -38,6 +44,13 @@
 {{- mergeOverwrite $settings .Values.settings (dict "consoleHosts" $consoleHosts) | toYaml -}}
 {{- end -}}
 
+{{/* Returns, as JSON, the files of the nodes' and the proxies' pods. */}}
+{{- define "sherd.serverFiles" -}}
+{{- $files := dict "sherd.yaml" (include "sherd.settings" .) -}}
+{{- if .Values.tls.requireClientCertificate }}{{ $_ := set $files "probe.cjs" (.Files.Get "files/probe.cjs") }}{{ end -}}
+{{- toJson $files -}}
+{{- end -}}
+
 {{/* The facts by which the check compares two revisions. */}}
 {{- define "sherd.release" -}}
 {{- $auth := .Values.auth -}}
@@ -47,6 +60,8 @@
   "name" (include "sherd.fullname" .)
   "domain" (include "sherd.domain" .)
   "replicaCount" (int .Values.replicaCount)
+  "done" (not (empty .Values.bootstrap.done))
+  "proxy" (not (empty (include "sherd.hasProxy" .)))
   "restores" (not (empty (.Values.restore).from))
   "acceptsUnfinished" (not (empty .Values.restore.acceptUnfinished))
   "backsUp" (not (empty (or .Values.backup.enabled (.Values.archive).enabled)))

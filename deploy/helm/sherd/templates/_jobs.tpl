@@ -1,7 +1,6 @@
 {{/* What the pods need that are clients of the nodes: the backups, the archiver, the restore and the check. */}}
 
 {{- define "sherd.jobEnv" -}}
-- { name: SHERD_URL, value: {{ include "sherd.url" . | quote }} }
 {{- if include "sherd.clientTls" . }}
 - { name: SHERD_CLIENT_CA, value: /etc/sherd-tls/ca.crt }
 {{- end }}
@@ -129,7 +128,9 @@ spec:
 
 {{- define "sherd.backupContainer" -}}
 {{ include "sherd.container" .root }}
-env: {{- include "sherd.jobEnv" .root | nindent 2 }}
+env:
+  - { name: SHERD_URL, value: {{ include "sherd.url" (list .root true) | quote }} }
+  {{- include "sherd.jobEnv" .root | nindent 2 }}
 {{- with .destination.secret }}
 envFrom:
   - secretRef: { name: {{ quote . }} }

@@ -5,10 +5,10 @@ contents. They are annotations that the pod mounts, so a pod keeps the files of 
 {{- define "sherd.podMetadata" -}}
 {{- $values := .root.Values -}}
 {{- $own := include "sherd.labels" .root | fromYaml | merge (dict "app.kubernetes.io/component" .component) -}}
-{{- $isNode := eq .component "node" -}}
-labels: {{ include "sherd.strings" (list $values.commonLabels (ternary $values.podLabels ($values.jobs).podLabels $isNode) $own) }}
+{{- $isServer := has .component (list "node" "proxy") -}}
+labels: {{ include "sherd.strings" (list $values.commonLabels (ternary $values.podLabels ($values.jobs).podLabels $isServer) $own) }}
 annotations:
-  {{- range $key, $value := include "sherd.strings" (list $values.commonAnnotations (ternary $values.podAnnotations ($values.jobs).podAnnotations $isNode)) | fromJson }}
+  {{- range $key, $value := include "sherd.strings" (list $values.commonAnnotations (ternary $values.podAnnotations ($values.jobs).podAnnotations $isServer)) | fromJson }}
   {{ quote $key }}: {{ toJson $value }}
   {{- end }}
   {{- with $values.auth.previousSecret }}
@@ -69,17 +69,56 @@ valueFrom:
     key: {{ .Values.auth.passwordKey | quote }}
 {{- end -}}
 
-{{/* The Service, and then pods that need not be ready. */}}
-{{- define "sherd.url" -}}
-{{ include "sherd.service" . }}{{ range until (int (min 5 .Values.bootstrap.nodes)) }},{{ include "sherd.fullname" $ }}-{{ . }}.{{ include "sherd.domain" $ }}{{ end }}
+{{/* The volumes that the nodes and the proxies have in common. */}}
+{{- define "sherd.serverVolumes" -}}
+- name: config
+  projected:
+    sources:
+      - configMap: { name: {{ include "sherd.fullname" . }}-cluster, items: [{ key: cluster.json, path: cluster.json }] }
+      - {{ include "sherd.podFiles" (include "sherd.serverFiles" . | fromJson | keys) | indent 8 | trim }}
+- name: tmp
+  emptyDir: {}
+{{- with .Values.tls.existingSecret }}
+- name: tls
+  secret:
+    secretName: {{ . | quote }}
+    defaultMode: 288 # 0440 in octal
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
 {{- end -}}
 
-{{/* The action of a probe. The arguments are the chart's context and a path. */}}
+{{- define "sherd.serverMounts" -}}
+- { name: data, mountPath: /var/lib/sherd }
+- { name: config, mountPath: /etc/sherd, readOnly: true }
+- { name: tmp, mountPath: /tmp }
+{{- if .Values.tls.existingSecret }}
+- { name: tls, mountPath: /etc/sherd-tls, readOnly: true }
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{/* The name of a node's RESP port. Port 6379 of the Service leads to the pods that have a port named `resp`. */}}
+{{- define "sherd.nodeRespPort" -}}
+{{ if include "sherd.hasProxy" . }}node-resp{{ else }}resp{{ end }}
+{{- end -}}
+
+{{/* The Service, and then pods that need not be ready. The arguments are the chart's context, and whether to bypass the proxies. */}}
+{{- define "sherd.url" -}}
+{{- $root := first . -}}
+{{ include "sherd.service" $root }}{{ if and (last .) (include "sherd.hasProxy" $root) }}:6380{{ end }}
+{{- range until (int (min 5 $root.Values.bootstrap.nodes)) }},{{ include "sherd.fullname" $root }}-{{ . }}.{{ include "sherd.domain" $root }}{{ end }}
+{{- end -}}
+
+{{/* The action of a probe. The arguments are the chart's context, a path, and the name of the HTTP port. */}}
 {{- define "sherd.probe" -}}
 {{- if (first .).Values.tls.requireClientCertificate -}}
-exec: { command: [node, /etc/sherd/probe.cjs, {{ last . }}] }
+exec: { command: [node, /etc/sherd/probe.cjs, {{ index . 1 }}] }
 {{- else -}}
-httpGet: { path: {{ last . }}, port: http, scheme: {{ if include "sherd.clientTls" (first .) }}HTTPS{{ else }}HTTP{{ end }} }
+httpGet: { path: {{ index . 1 }}, port: {{ last . }}, scheme: {{ if include "sherd.clientTls" (first .) }}HTTPS{{ else }}HTTP{{ end }} }
 {{- end -}}
 {{- end -}}
 

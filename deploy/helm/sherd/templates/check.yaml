@@ -3,7 +3,7 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $scripts := include "sherd.scripts" (list . "check.cjs" "members.cjs" "password.cjs") | fromJson -}}
 {{- $release := set (include "sherd.release" . | fromJson) "revision" .Release.Revision -}}
-{{- $target := dict "release.json" (toJson $release) "sherd.yaml" (include "sherd.settings" .) "cluster.json" (include "sherd.clusterFile" (list . .Values.bootstrap.preset)) -}}
+{{- $target := dict "release.json" (toJson $release) "sherd.yaml" (include "sherd.settings" .) "cluster.json" (include "sherd.clusterFile" (list . false)) -}}
 {{- /* A Job is immutable, and `helm template | kubectl apply` leaves it behind, so other values give it another name. */ -}}
 {{- $hash := list .Values $scripts .Chart.Version | toJson | sha256sum | trunc 6 -}}
 {{- range $action := list "upgrade" "rollback" }}
@@ -34,6 +34,8 @@ spec:
           {{- include "sherd.container" . | nindent 10 }}
           command: [node, /scripts/check.cjs, {{ $action }}]
           env:
+            # The check meets the Service of the present revision, which may have no other RESP port.
+            - { name: SHERD_URL, value: {{ include "sherd.url" (list . false) | quote }} }
             {{- include "sherd.jobEnv" . | nindent 12 }}
             {{- range $variable, $secret := dict "PREVIOUS_PASSWORD" .Values.auth.previousSecret "REVOKED_PASSWORD" .Values.auth.revokedSecret }}
             {{- if $secret }}

@@ -18,7 +18,7 @@ data:
   {{- with (lookup "v1" "ConfigMap" .Release.Namespace $name).data }}
   {{- toYaml . | nindent 2 }}
   {{- else }}
-  cluster.json: | {{- include "sherd.clusterFile" (list . "") | nindent 4 }}
+  cluster.json: | {{- include "sherd.clusterFile" (list . true) | nindent 4 }}
   sherd.yaml: | {{- include "sherd.settings" . | nindent 4 }}
   {{- if .Values.tls.requireClientCertificate }}
   probe.cjs: | {{- .Files.Get "files/probe.cjs" | nindent 4 }}

@@ -1,10 +1,10 @@
 {{- include "sherd.readValues" . -}}
-# All revisions of the pods share this file, so that bootstrap.done restarts none. The check refuses other changes.
+# All revisions of the pods share this file, so that bootstrap.until and bootstrap.done restart none. The check refuses other changes.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "sherd.fullname" . }}-cluster
   {{- include "sherd.metadata" (dict "root" .) | nindent 2 }}
 data:
-  cluster.json: | {{- include "sherd.clusterFile" (list . .Values.bootstrap.preset) | nindent 4 }}
+  cluster.json: | {{- include "sherd.clusterFile" (list . false) | nindent 4 }}
   release.json: | {{- include "sherd.release" . | nindent 4 }}

@@ -8,7 +8,9 @@ metadata:
   {{- include "sherd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   podSelector:
-    matchLabels: {{- include "sherd.nodeLabels" . | nindent 6 }}
+    matchLabels: {{- include "sherd.labels" . | nindent 6 }}
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [node, proxy] }
   policyTypes: [Ingress]
   ingress:
     # Only the nodes reach the peer port.

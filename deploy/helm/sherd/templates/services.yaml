@@ -14,7 +14,8 @@ spec:
     - { name: peer, port: 7100 }
     - { name: http, port: 7080 }
 ---
-# This Service sends clients to any node that is ready.
+# This Service sends clients to any proxy or node that is ready. A named target leads only to the pods that have such a
+# port. While proxies are added to a release, the nodes that have not been replaced yet therefore still serve port 6379.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,8 +28,10 @@ spec:
   {{ $field }}: {{ toJson . }}
   {{- end }}
   {{- end }}
-  selector: {{- include "sherd.nodeLabels" . | nindent 4 }}
+  selector: {{- include (include "sherd.hasProxy" . | empty | ternary "sherd.nodeLabels" "sherd.labels") . | nindent 4 }}
   ports:
-    {{- range list (list "resp" 6379) (list "cluster" 7379) (list "grpc" 7000) (list "http" 7080) }}
-    - { name: {{ first . }}, port: {{ last . }}{{ with get ($service.nodePorts | default dict) (first .) }}, nodePort: {{ int . }}{{ end }} }
+    {{- range $port := list (list "resp" 6379) (list "node-resp" 6380) (list "cluster" 7379) (list "grpc" 7000) (list "http" 7080) }}
+    {{- $name := first $port }}
+    {{- $target := include "sherd.hasProxy" $ | empty | ternary (eq $name "node-resp" | ternary 6379 (last $port)) $name }}
+    - { name: {{ $name }}, port: {{ last $port }}, targetPort: {{ $target }}{{ with get ($service.nodePorts | default dict) $name }}, nodePort: {{ int . }}{{ end }} }
     {{- end }}

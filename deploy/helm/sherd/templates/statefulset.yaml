@@ -2,8 +2,7 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
 {{- $stopWait := int (dig "stopWaitSeconds" 600 .Values.settings) -}}
-{{- $files := dict "sherd.yaml" (include "sherd.settings" .) -}}
-{{- if .Values.tls.requireClientCertificate }}{{ $_ := set $files "probe.cjs" (.Files.Get "files/probe.cjs") }}{{ end -}}
+{{- $files := include "sherd.serverFiles" . | fromJson -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -90,7 +89,7 @@ spec:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
             # Commands that are run with `kubectl exec` try the Service, and then pods that need not be ready.
             - name: SHERD_URL
-              value: {{ include "sherd.url" . | quote }}
+              value: {{ include "sherd.url" (list . true) | quote }}
             {{- if include "sherd.clientTls" . }}
             - { name: SHERD_CLIENT_CA, value: /etc/sherd-tls/ca.crt }
             {{- end }}
@@ -112,20 +111,20 @@ spec:
           envFrom: {{- toYaml . | nindent 12 }}
           {{- end }}
           ports:
-            - { name: resp, containerPort: 6379 }
+            - { name: {{ include "sherd.nodeRespPort" . }}, containerPort: 6379 }
             - { name: cluster, containerPort: 7379 }
             - { name: grpc, containerPort: 7000 }
             - { name: peer, containerPort: 7100 }
             - { name: http, containerPort: 7080 }
           startupProbe:
-            {{- include "sherd.probe" (list . "/healthz") | nindent 12 }}
+            {{- include "sherd.probe" (list . "/healthz" "http") | nindent 12 }}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
             terminationGracePeriodSeconds: 60
           # Liveness does not depend on a quorum, and allows for a long command, which blocks the node.
           livenessProbe:
-            {{- include "sherd.probe" (list . "/healthz") | nindent 12 }}
+            {{- include "sherd.probe" (list . "/healthz" "http") | nindent 12 }}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
@@ -135,7 +134,7 @@ spec:
           # That path is the probe if the delay is off, or if the image is too old for /servingz.
           {{- $isLenient := and (gt $stopWait 0) (not (regexMatch "^v?0[.][1-5]([.-]|$)" (toString .Values.image.tag))) }}
           readinessProbe:
-            {{- include "sherd.probe" (list . (ternary "/servingz" "/readyz" $isLenient)) | nindent 12 }}
+            {{- include "sherd.probe" (list . (ternary "/servingz" "/readyz" $isLenient) "http") | nindent 12 }}
             periodSeconds: 3
             timeoutSeconds: 5
             failureThreshold: 3
@@ -145,36 +144,11 @@ spec:
               exec:
                 command: [sleep, "5"]
           resources: {{ toJson .Values.resources }}
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/sherd }
-            - { name: config, mountPath: /etc/sherd, readOnly: true }
-            - { name: tmp, mountPath: /tmp }
-            {{- if .Values.tls.existingSecret }}
-            - { name: tls, mountPath: /etc/sherd-tls, readOnly: true }
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          volumeMounts: {{- include "sherd.serverMounts" . | nindent 12 }}
         {{- with .Values.sidecars }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      volumes:
-        - name: config
-          projected:
-            sources:
-              - configMap: { name: {{ $name }}-cluster, items: [{ key: cluster.json, path: cluster.json }] }
-              - {{ include "sherd.podFiles" (keys $files) | indent 16 | trim }}
-        - name: tmp
-          emptyDir: {}
-        {{- with .Values.tls.existingSecret }}
-        - name: tls
-          secret:
-            secretName: {{ . | quote }}
-            defaultMode: 288 # 0440 in octal
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      volumes: {{- include "sherd.serverVolumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

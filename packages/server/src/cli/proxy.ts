@@ -23,6 +23,7 @@ interface ProxyFlags extends Partial<ProxySettings> {
   readonly logFormat: LogFormat;
   readonly supervised?: boolean;
   readonly sameCertificate?: boolean;
+  readonly config?: string;
 }
 
 const LISTEN_DEFAULT = `${HOST_DEFAULT}:${RESP_PORT_DEFAULT}`;
@@ -43,6 +44,10 @@ const ownOptions = (): Option[] => [
     "--listen <address>",
     `address for clients, as host:port or unix:PATH; may be repeated (default: ${LISTEN_DEFAULT})`,
   ).argParser((text: string, earlier: string[] | undefined) => [...(earlier ?? []), text]),
+  new Option(
+    "--config <path>",
+    "configuration file of a node, from which the proxy takes the nodes, TLS and the password; it then listens on that file's listen address, at the ports 6379 and 7080",
+  ),
   new Option(
     "--standby-url <url>",
     `nodes of a standby, to which the proxy moves when it is promoted (default: ${PROXY_VARIABLES.standbyUrl})`,
@@ -109,7 +114,16 @@ export function register(program: Command): void {
   addTlsOptions(addCredentialOptions(command), undefined, { hasAliases: false }).action(run);
 }
 
-function run({ logFormat, supervised = false, sameCertificate, ...flags }: ProxyFlags): Promise<void> {
+/** The settings of nodes need libraries that would add to the memory of every proxy, so they are loaded on demand. */
+async function settingsOfNodes(file: string): Promise<ProxySettings> {
+  const [{ resolveSettings }, { proxySettingsForNodes }] = await Promise.all([
+    import("../daemon/settings/index.ts"),
+    import("../daemon/proxy-for-nodes.ts"),
+  ]);
+  return proxySettingsForNodes(resolveSettings({ command: "node", flags: {}, environment: process.env, file }).values);
+}
+
+function run({ logFormat, supervised = false, sameCertificate, config, ...flags }: ProxyFlags): Promise<void> {
   const variables: Partial<Record<keyof ProxySettings, string>> = { url: URL_VARIABLE, ...PROXY_VARIABLES };
   const inVariables: Partial<Record<keyof ProxySettings, string | undefined>> = {
     url: variableText(URL_VARIABLE),
@@ -122,5 +136,14 @@ function run({ logFormat, supervised = false, sameCertificate, ...flags }: Proxy
   const settings = { ...inVariables, ...withVariables(flags) };
   const { user, password } = ACCESS_VARIABLES.cluster;
   const fallback = { user: process.env[user], password: process.env[password] };
-  return runProxy(settings, { label, fallback, listenDefault: LISTEN_DEFAULT, logFormat, supervised, sameCertificate });
+  const defaults = config === undefined ? undefined : () => settingsOfNodes(config);
+  return runProxy(settings, {
+    label,
+    fallback,
+    defaults,
+    listenDefault: LISTEN_DEFAULT,
+    logFormat,
+    supervised,
+    sameCertificate,
+  });
 }

@@ -16,12 +16,14 @@ import { RunningProxy } from "./compose.ts";
 import { type ConfigContext, proxyConfigOf } from "./config.ts";
 import { LISTEN_ADDRESSES_MAX, READY_WAIT_MS, YOUNG_GENERATION_MIB } from "./limits.ts";
 import { logFrom, logLine, type ProxyLogLine } from "./log.ts";
-import { checkProxySettings } from "./settings.ts";
+import { checkProxySettings, type ProxySettings } from "./settings.ts";
 
 export interface ProxyProcessOptions extends Omit<ConfigContext, "warn" | "inherited"> {
   readonly logFormat: LogFormat;
   /** True if a supervisor has started the proxy. It then reports over IPC, and stops when the IPC channel closes. */
   readonly supervised: boolean;
+  /** Returns the settings that apply where none is given. */
+  readonly defaults?: (() => Promise<ProxySettings>) | undefined;
 }
 
 /** Runs a proxy until it is told to stop, and then exits the process with a code from `supervision.ts`. */
@@ -41,7 +43,8 @@ export async function runProxy(given: object, options: ProxyProcessOptions): Pro
   process.on("uncaughtException", fatal).on("unhandledRejection", fatal);
   try {
     await checkVariables(process.env);
-    const settings = checkProxySettings(given, options.label);
+    const set = Object.entries(given).filter(([, value]) => value !== undefined);
+    const settings = checkProxySettings({ ...(await options.defaults?.()), ...Object.fromEntries(set) }, options.label);
     const log = logFrom(settings.logLevel ?? "info", write);
     const warn = (text: string): void => log("warn", text);
     const inherited = inheritedSockets(process.env, LISTEN_ADDRESSES_MAX, warn);
