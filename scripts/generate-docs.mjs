@@ -302,7 +302,7 @@ const CONFIGURATION_INTRODUCTION = [
   "The file must be UTF-8 or UTF-16, with any line endings. A path that starts with `~/` is in the home directory. A numeric",
   "password needs no quotes. Put a password with special YAML characters in single quotes.",
   "",
-  "- Values are taken literally. One that seems to contain a variable, such as `$PASSWORD`, causes a warning.",
+  "- Values are taken literally. One that seems to contain a variable, such as `$PASSWORD`, causes a warning. A password that is only that is refused.",
   "- An empty variable counts as unset.",
   "- An unknown name is an error. That includes a variable that starts with `SHERD_`, also for the proxy and for commands that",
   "  connect to a cluster. The variables of other `sherd` commands are accepted.",

@@ -2,7 +2,7 @@ import { SherdError, utf8Bytes } from "../core/base/index.ts";
 import { parseAclFile } from "../core/execution/acl/index.ts";
 import { type UserInfo, usersProblem } from "../core/replication/cluster/index.ts";
 import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
-import { placeholderWarningOf } from "../platform/placeholders.ts";
+import { placeholderProblemOf, placeholderWarningOf } from "../platform/placeholders.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readTextFile } from "../platform/text-file.ts";
 
@@ -15,6 +15,7 @@ export interface AclFile {
 /** `namedBy` is the setting that provided the path. Throws SHERD_CONFIG_INVALID with the file and line. */
 export function readAclFile(path: string, namedBy?: string): AclFile {
   const text = readTextFile(path, { code: "SHERD_CONFIG_INVALID", namedBy });
+  refusePlaceholders(text, path);
   const odd = suspiciousWords(text);
   const warnings = odd.map(({ line, column, oddity }) => `${path}:${line}:${column}: this word ${oddity}`);
   const parsed = parseAclFile(utf8Bytes(text), platformSecrets, (line, warning) =>
@@ -29,6 +30,16 @@ export function readAclFile(path: string, namedBy?: string): AclFile {
   if (problem !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${path}: ${problem}.`);
   if (parsed.users.length === 0) warnings.push(`${path}: the file defines no users`);
   return { users: parsed.users, warnings };
+}
+
+function refusePlaceholders(text: string, path: string): void {
+  for (const [at, line] of text.split("\n").entries()) {
+    if (/^[ \t]*#/.test(line)) continue;
+    for (const [, password = ""] of line.matchAll(/[ \t]>(\S+)/g)) {
+      const problem = placeholderProblemOf(password);
+      if (problem !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${path}:${at + 1}: ${problem}.`);
+    }
+  }
 }
 
 interface SuspiciousWord {

@@ -60,6 +60,11 @@ test("an ACL file works in every supported encoding, and a password in a legacy 
   expect(() => usersOf({ aclFile })).toThrow(/aclFile: .*users\.acl:2:19: the byte 0xE9 is not UTF-8/);
 });
 
+test("a password that is an unexpanded variable is refused", () => {
+  const aclFile = fileWith("# user a on >$PW\nuser a on >$PW +get\n");
+  expect(() => usersOf({ aclFile })).toThrow("users.acl:2: the value is the name of a variable");
+});
+
 test("an invisible character in a password causes a warning, and is named if it makes the line invalid", () => {
   const aclFile = fileWith('# \u00a0\nuser a on >pw\u00a0~a* +get\nuser b on >"s3cret" >cafe\u0301\n');
   const warnings: string[] = [];
@@ -130,7 +135,7 @@ test("an unreadable users file fails the start, because ignoring it would disabl
 
 test("an ACL file warns of variables and of rules that allow less than in Redis, without a password", () => {
   const aclFile = fileWith(
-    "user a on >$SECRET\nuser b +@all -bgsave\nuser c +select|1 (~a +get)\nuser d alldbs +psync\n",
+    "user a on >$SECRET:x\nuser b +@all -bgsave\nuser c +select|1 (~a +get)\nuser d alldbs +psync\n",
   );
   const warnings: string[] = [];
   expect(usersOfSettings({ aclFile }, (warning) => warnings.push(warning.replace(aclFile, "")))).toHaveLength(4);

@@ -7,3 +7,11 @@ export const placeholderWarningOf = (text: string): string | undefined =>
   PLACEHOLDER.test(text)
     ? "seems to contain a variable, but is taken literally, because sherd does not expand variables"
     : undefined;
+
+const ONLY_PLACEHOLDER = /^(?:\$\{\w[^{}]*\}|\$\(\w[^()]*\)|\{\{[^{}]+\}\}|\$[A-Z_][A-Z_]+|%[A-Z_][A-Z_]+%)$/;
+
+/** Returns why a password is refused if it is nothing but an unexpanded variable, which anyone could guess. */
+export const placeholderProblemOf = (password: string): string | undefined =>
+  ONLY_PLACEHOLDER.test(password)
+    ? "the value is the name of a variable, which sherd does not expand; give the secret itself"
+    : undefined;

@@ -106,7 +106,10 @@ test.each(["node", "start", "machine"] as const)("sherd %s ignores the variables
   );
 });
 
-test("an empty --host gets a warning", async () => {
+test("an empty --host is refused, because an unset variable must not select the local cluster", async () => {
   const server = await serve();
-  expect((await put("--host", "", "--port", `${server.port}`)).err).toContain("warning: --host is empty");
+  expect(await put("--host", "", "--port", `${server.port}`)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("--host is empty"),
+  });
 });

@@ -88,7 +88,8 @@ function accessOf(options: ConnectionOptions, side?: Side): Pick<Cluster, "tls" 
 /** `--host` comes with the port that the command needs, so there is nothing to find. */
 function clusterAtHost(options: ConnectionOptions): Cluster {
   const { host = HOST_DEFAULT, port, httpPort, protocol = "resp" } = options;
-  if (host === "") process.stderr.write("warning: --host is empty, so localhost is used.\n");
+  if (host === "")
+    throw new SherdError("SHERD_CONFIG_INVALID", "--host is empty. Name a node's host, or leave the option out.");
   const access = accessOf(options);
   const namedPort = port ?? httpPort;
   const targetPort = port ?? (protocol === "grpc" ? GRPC_PORT_DEFAULT : RESP_PORT_DEFAULT);

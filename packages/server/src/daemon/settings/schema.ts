@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { hostSchema, listenSchema } from "../../planning/cluster-file.ts";
-import { placeholderWarningOf } from "../../platform/placeholders.ts";
+import { placeholderProblemOf, placeholderWarningOf } from "../../platform/placeholders.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { SETTINGS, type Setting, type SettingName } from "./table.ts";
 
@@ -59,6 +59,8 @@ const schemas: ReadonlyMap<string, z.ZodType> = new Map(
 
 /** Validates a typed value, as a file or a program provides it. */
 export function validate(name: SettingName, value: unknown): Validated {
+  const problem = SETTINGS[name].secret === true ? placeholderProblemOf(String(value)) : undefined;
+  if (problem !== undefined) return { problem };
   const result = (schemas.get(name) as z.ZodType).safeParse(value);
   if (result.success) return { value: result.data };
   const why = result.error.issues[0]?.message ?? "this value is invalid";

@@ -303,9 +303,9 @@ test("a name of Redis gets the counterpart that the command has", () => {
 test.each([`\${PW}`, `a\${PW:-b}`, "$PW", "$(PW)", "{{ PW }}", "%PW%"])(
   "%s is taken literally, with a warning",
   (text) => {
-    const file = fileWith(`requirePass: '${text}'\ndata: '${text}/a'\n`);
+    const file = fileWith(`requirePass: '${text}:x'\ndata: '${text}/a'\n`);
     const { values, warnings } = resolved({ file });
-    expect(values.requirePass).toBe(text);
+    expect(values.requirePass).toBe(`${text}:x`);
     expect(warnings).toEqual([
       expect.stringMatching(/data .* literally/),
       expect.stringMatching(/literally.*SHERD_REQUIRE_PASS/),
@@ -314,6 +314,11 @@ test.each([`\${PW}`, `a\${PW:-b}`, "$PW", "$(PW)", "{{ PW }}", "%PW%"])(
     expect(refusal(`respPort: '${text}'\n`).join()).toContain("taken literally");
   },
 );
+
+test.each([`\${PW}`, `\${PW:-b}`, "$PW", "$(PW)", "{{ PW }}", "%PW%"])("the password %s is refused", (text) => {
+  expect(refusal(`requirePass: '${text}'\n`).join()).toContain("the name of a variable");
+  expect(() => resolved({ environment: { SHERD_REQUIRE_PASS: text } })).toThrow("the name of a variable");
+});
 
 test("a dollar sign within a password causes no warning", () => {
   for (const requirePass of ["pa$$word", "$2b$10$abc", "a$B"])

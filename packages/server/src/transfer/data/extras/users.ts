@@ -103,7 +103,7 @@ function warnOfDefaultUser({ name, notify }: Store, lines: readonly string[]): v
   const rules = lines.find((line) => line.startsWith("user default "))?.split(" ");
   if (rules === undefined)
     notify(
-      `warning: ${name} keeps its own user \`default\`, so it may refuse the source's clients that have no password. To admit them, send \`ACL SETUSER default on nopass\`.\n`,
+      `warning: ${name} keeps its own user \`default\`, so it may refuse the source's clients that have no password. Give them one.\n`,
     );
   else if (rules.includes("on") && rules.includes("nopass"))
     notify(
