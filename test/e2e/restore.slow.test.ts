@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { SherdProcess, sherd } from "@sherd/testkit";
+import { sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { TestArchive } from "../harness/archive.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -99,10 +99,6 @@ test("dated backups and single files are restored", async () => {
   expect(await sherd("backup", directory, "--verify")).toEqual(result(0, "only the dated backups were checked"));
   mkdirSync(join(directory, ".sherd-unfinished"));
   expect(await sherd("backup", directory, "--verify")).toEqual(result(2, "verified"));
-
-  const local = new SherdProcess(["backup", "gs://bucket", ...at], ["sh", "-c", 'cd "$0" && exec "$@"', directory]);
-  expect({ code: (await local.exited).code, output: local.output }).toEqual(result(0, "a path on this host"));
-  expect(readdirSync(join(directory, "gs:/bucket")).join()).toContain(".jsonl.gz");
 });
 
 test("a restored file has the header of an export, and a stopped destination shows until it is forgotten", async () => {

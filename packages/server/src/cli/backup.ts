@@ -1,12 +1,12 @@
 import { type Command, Option } from "commander";
 import { EXIT } from "../terminal/exit-codes.ts";
-import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import type { DatedOptions } from "./backup/dated.ts";
 import type { FollowOptions } from "./backup/follow.ts";
 import { compressOption, usersOption } from "./copying/exporting.ts";
 import { addTransferOptions, noSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
+import { refuseOtherUrl } from "./options/locations.ts";
 import { decimalIn, integerIn } from "./options/options.ts";
 
 interface BackupOptions extends DatedOptions, FollowOptions {
@@ -62,7 +62,7 @@ export function register(program: Command): void {
     .action((destination: string, options: BackupOptions, command: Command) => {
       if (options.follow !== true && (options.newBase === true || command.getOptionValueSource("keepDays") === "cli"))
         command.error("error: --keep-days and --new-base need --follow", { exitCode: EXIT.error });
-      warnIfOtherUrl(destination);
+      refuseOtherUrl(command, destination);
       return runSubcommand(async () => {
         if (options.verify === true) return (await import("./backup/verify.ts")).verify(destination, options);
         if (options.follow === true)

@@ -4,12 +4,12 @@ import { RDB_TARGETS, type RdbTarget } from "../core/rdb/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import type { ExportFormat, ExportSource } from "../transfer/data/index.ts";
 import type { Monitor, TransferReport } from "../transfer/driver/index.ts";
-import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import { compressOption, type ExportingOptions, outputFile, usersOption, withStore } from "./copying/exporting.ts";
 import { addTransferOptions, noSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { addConnectionOptions } from "./options/connection.ts";
+import { refuseOtherUrl } from "./options/locations.ts";
 
 interface ExportOptions extends ExportingOptions {
   readonly snapshot: boolean;
@@ -42,9 +42,9 @@ export function register(program: Command): void {
         .argParser((directory: string, others: readonly string[] | undefined) => [...(others ?? []), directory])
         .conflicts("requireSnapshot"),
     )
-    .action((path: string, options: ExportOptions) => {
+    .action((path: string, options: ExportOptions, command: Command) => {
       const file = outputFile(path);
-      warnIfOtherUrl(file);
+      refuseOtherUrl(command, file);
       return runSubcommand(() => runExport(file, options));
     });
 }

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { EXIT } from "../terminal/exit-codes.ts";
-import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import { addExistingOptions } from "./copying/existing.ts";
 import type { ImportOptions } from "./copying/importing.ts";
 import { addTransferOptions, skipUnsupportedOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
+import { refuseOtherUrl } from "./options/locations.ts";
 
 export function register(program: Command): void {
   addTransferOptions(addExistingOptions(addConnectionOptions(program.command("import"), "resp")))
@@ -23,7 +23,7 @@ export function register(program: Command): void {
       if (file === "-" && process.stdin.isTTY) {
         command.error("error: name a file, or pipe one to standard input", { exitCode: EXIT.error });
       }
-      warnIfOtherUrl(file);
+      refuseOtherUrl(command, file);
       return runSubcommand(async () => (await import("./copying/importing.ts")).runImport(file, options));
     });
 }

@@ -1,6 +1,5 @@
 import { type Command, Option } from "commander";
 import { DATABASES } from "../core/base/index.ts";
-import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import { addPromoteOptions, checkPromoteOptions, type PromoteOptions } from "./backup/promote-options.ts";
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
@@ -9,6 +8,7 @@ import { addExistingOptions } from "./copying/existing.ts";
 import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
+import { refuseOtherUrl } from "./options/locations.ts";
 import { integerIn } from "./options/options.ts";
 
 export function register(program: Command): void {
@@ -80,7 +80,7 @@ function run(
   command: Command,
 ): Promise<void> {
   checkPromoteOptions(command);
-  for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
+  for (const location of [source, options.output ?? ""]) refuseOtherUrl(command, location);
   if (options.promote === true)
     return runSubcommand(async () => (await import("./backup/promote.ts")).promote(source, options));
   if (options.follow === true)

@@ -10,6 +10,6 @@
  * This module does not know what the objects contain.
  */
 export { isDirectoryStore } from "./directory.ts";
-export { isObjectUrl, openBucket, openObjectStore, parseObjectUrl, warnIfOtherUrl } from "./open.ts";
+export { isObjectUrl, openBucket, openObjectStore, parseObjectUrl } from "./open.ts";
 export type { S3Store } from "./s3.ts";
 export type { ObjectStore } from "./types.ts";

@@ -1,19 +1,9 @@
-import { resolve } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { DirectoryStore } from "./directory.ts";
 import type { S3Store } from "./s3.ts";
 import type { ObjectStore } from "./types.ts";
 
 export const isObjectUrl = (location: string): boolean => /^s3:\/\//i.test(location);
-
-/** A location such as `gs://bucket` is a valid local path, which existing programs may use, but is probably a mistake. */
-export function warnIfOtherUrl(location: string): void {
-  const scheme = /^[a-z][a-z\d+]+:(?=\/\/)/i.exec(location)?.[0];
-  if (scheme === undefined || isObjectUrl(location)) return;
-  process.stderr.write(
-    `warning: ${scheme}//... is taken as a path on this host, below ${resolve(scheme)}. Only s3:// URLs name object storage (docs/run/object-storage.md).\n`,
-  );
-}
 
 /** As in the AWS command line, the key is taken literally and is not percent-decoded. */
 export function parseObjectUrl(url: string): { readonly bucket: string; readonly key: string } {
