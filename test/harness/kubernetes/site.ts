@@ -17,7 +17,8 @@ const POLL_MS = 1_000;
 /** This allows for the restart of a pod that a quorum needs, but not for a quorum that stays lost. */
 const GAP_MS_MAX = 45_000;
 /** The default requests would not fit on the lab's hosts, which share one machine. */
-const SMALL = { resources: { requests: { cpu: "10m", memory: "64Mi" } } };
+const REQUESTS = { resources: { requests: { cpu: "10m", memory: "64Mi" } } };
+const SMALL = { ...REQUESTS, proxy: REQUESTS };
 
 const CERTIFICATES = `
 issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 -subj /CN=$1 -keyout $1.key -out $1.pem "\${@:2}"; }

@@ -13,7 +13,7 @@ export const errorCatalogue = {
   SHERD_DATA_FORMAT:
     "This version cannot read the format of the data. Start the version of sherd that wrote it. If that is this version, the file is corrupt (docs/guide/runbook.md, Data is corrupt).",
   SHERD_DATA_EMPTIED:
-    "This is not the data directory with which the node ran before. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). Only if you want to delete all data and begin again, empty the directories of all nodes.",
+    "This is not the data directory with which the node ran before. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). Only if you want to delete all data and begin again, empty the directories of all nodes, and run `sherd permit` for them.",
   SHERD_DATA_OLDER_COPY:
     "This directory is an outdated copy. The node has run since the copy was made, so the copy lacks Raft votes and log entries. Start with the newest directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_DATA_OUTLIVED:
