@@ -12,6 +12,7 @@ import { GROWTH, MACHINES, playGrowth, playMachines, playReplicaCount, REPLICA_C
 import { MAP_EDITS, playMapEdits } from "./map-edits.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
+import { PEER_SECRET, playPeerSecret } from "./peer-secret/index.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
 import { PRESET, playPreset } from "./preset.ts";
 import { LANES, playLanes } from "./proxy/index.ts";
@@ -50,6 +51,7 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
   [MAP_EDITS]: playMapEdits,
   [MISMATCH]: playMismatch,
   [OLD_COPY]: playOldCopy,
+  [PEER_SECRET]: playPeerSecret,
   [POOR_LINKS]: playPoorLinks,
   [PRESET]: playPreset,
   [REPLICA_COUNT]: playReplicaCount,

@@ -11,6 +11,7 @@ import {
   setReplicaCount,
   stayingNodesOf,
 } from "sherd/core/replication/cluster";
+import { saveSecret } from "sherd/core/transport";
 import type { SimHost } from "./node/index.ts";
 import { Operator, RETRY_MS } from "./operator.ts";
 import type { ProfileKind } from "./profile-kind.ts";
@@ -258,6 +259,9 @@ export class Members {
     if (!this.#members.has(spare)) return;
     if (map === undefined) return this.#world.after(RETRY_MS, () => this.#enter(spare));
     spare.plan = emptyMap(map.clusterId);
+    // A real node gets the secret with the reply to its join request.
+    const secret = map.peerSecret && { value: map.peerSecret.value, pending: [] };
+    if (secret) saveSecret({ writeFile: (path, bytes) => spare.disk.put(path, bytes) }, { secret, version: 0 });
     spare.installed = true;
     spare.start();
   }

@@ -275,6 +275,9 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   "old-copy": scripted(
     "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
   ),
+  "peer-secret": scripted(
+    "a stranger with the cluster file tries to join a cluster with a password, or poses as a member",
+  ),
   mismatch: scripted("replicas compute wrong values, and their comparison must find and repair that", 0.3),
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",

@@ -43,6 +43,7 @@ import type { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
 import { recordParameterVersions } from "./parameter-versions.ts";
+import { peerCredentialsOf } from "./peer-credentials.ts";
 import { RescueWatch } from "./rescue.ts";
 import { SetupWatch } from "./setup-watch.ts";
 import { delayStop } from "./stop-delay.ts";
@@ -273,7 +274,8 @@ async function openNodeOn(
   const identity = { nodeId, clusterId, directoryId, bootCounter, name, addresses };
   const membershipMarker = new MembershipMarker(config.dataDirectory, envOf("node", env).log);
   membershipMarker.onMap(parts.map);
-  const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels, laneOf };
+  const credentials = peerCredentialsOf(config);
+  const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels, credentials, laneOf };
   const peers = openPeers(envOf("peer", env), parts.network, parts.disk, options, events);
   parts.cleanup.add("the peer connections", () => peers.close());
   const applyMarker = new FileApplyMarker(config.dataDirectory, env);
@@ -355,7 +357,8 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onAddresses = (info: NodeInfo): void => this.#components?.peerEvents.onAddresses(info);
   readonly isBootstrapped = (): boolean =>
     this.#bootstrapped || this.#components?.bootstrapBarrier.missingNodes.length === 0;
-  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (request, answer) => {
+  readonly hasCurrentMap = (): boolean => this.#components?.map.isCurrent === true;
+  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (request, answer, isProven) => {
     const { temporaryCluster, clusterId: cluster, name } = this.#config;
     if (temporaryCluster !== undefined) {
       // A node with a cluster file expects a member of its own cluster at this address.
@@ -366,7 +369,7 @@ class EventForwarder implements LogHandler, PeersHandler {
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
     // With peer TLS, the sender has already presented a certificate signed by the cluster's CA.
     const certified = this.#config.tls?.peers !== undefined || (token !== undefined && token === this.#config.proof);
-    const claim = { certified, tokenHash, nowMs: Date.now() };
+    const claim = { certified: certified || isProven, tokenHash, nowMs: Date.now() };
     this.#components?.mapChanges.onJoinRequest(request, claim, this.isBootstrapped(), answer);
   };
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {

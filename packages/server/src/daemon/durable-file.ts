@@ -23,9 +23,9 @@ export const TEMP_SUFFIX = ".new";
  * Atomically replaces a small file. After a crash the file has either its old or its new content, because the temporary
  * file is synced before the rename, and the directory is synced before this function returns.
  */
-export function writeFileDurably(path: string, text: string, fs: FileSystem = nodeFs): void {
+export function writeFileDurably(path: string, text: string, fs: FileSystem = nodeFs, mode = 0o644): void {
   const beside = path + TEMP_SUFFIX;
-  const file = fs.openSync(beside, "w", 0o644);
+  const file = fs.openSync(beside, "w", mode);
   try {
     const bytes = Buffer.from(text);
     for (let at = 0; at < bytes.length; ) at += fs.writeSync(file, bytes, at);
@@ -35,6 +35,9 @@ export function writeFileDurably(path: string, text: string, fs: FileSystem = no
   }
   renameDurably(beside, path, fs);
 }
+
+/** Like `writeFileDurably`, for a file that only its owner may read. */
+export const writePrivateFile = (path: string, text: string): void => writeFileDurably(path, text, nodeFs, 0o600);
 
 /** Renames an already synced file within its directory, and syncs the directory. */
 export function renameDurably(from: string, to: string, fs: FileSystem = nodeFs): void {

@@ -5,6 +5,7 @@ import { type ClusterMap, type JoinReply, mayBootstrap } from "../core/replicati
 import { JoinClient } from "../core/transport/index.ts";
 import { memberIdOf } from "./identity.ts";
 import type { JoinState, NodeConfig } from "./node-config.ts";
+import { joinCredentialsOf, storeSecretOf } from "./peer-credentials.ts";
 
 /** The interval between the join requests of a new node. */
 const JOIN_RETRY_MS = 1_000;
@@ -95,19 +96,23 @@ async function askWithAnyPlan(
 }
 
 async function ask(
-  { name, addresses, bootCounter, directoryId: directory, zone, machine, seeds }: NodeConfig,
-  { plan, token }: JoinState,
+  config: NodeConfig,
+  { plan, token: given }: JoinState,
   env: Env,
   network: Pick<Network, "dial">,
 ): Promise<readonly JoinReply[]> {
+  const { name, addresses, bootCounter, directoryId: directory, zone, machine, seeds } = config;
+  const { token, ...keys } = joinCredentialsOf(config, given);
   const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory, zone, machine };
   const request = { info, ...(plan && { plan }), ...(token !== undefined && { token }) };
   let ticks: NodeJS.Timeout | undefined;
   try {
-    return await new Promise((resolve) => {
-      const joinClient = new JoinClient(env, network, seeds, request, resolve);
+    const replies = await new Promise<readonly JoinReply[]>((resolve) => {
+      const joinClient = new JoinClient(env, network, seeds, request, resolve, keys);
       ticks = setInterval(() => joinClient.tick(), TICK_MS);
     });
+    storeSecretOf(replies, config.dataDirectory);
+    return replies;
   } finally {
     clearInterval(ticks);
   }

@@ -26,7 +26,7 @@ import { defaultShards, type PresetName, presetFieldOf } from "../planning/prese
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { grantBootstrapPermit, isBootstrapPermit } from "./bootstrap-permit.ts";
 import { usingDirectory } from "./data-directory.ts";
-import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
+import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably, writePrivateFile } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
 import { isMembershipMarker } from "./membership-marker.ts";
 import { withFreePorts } from "./ports.ts";
@@ -87,7 +87,7 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
   const path = join(options.data, CLUSTER_FILE);
   return usingDirectory(options.data, async () => {
     checkForeign(options.data);
-    ensureDirectory(options.data);
+    ensureDirectory(options.data, { mode: 0o700 });
     const lock = await lockDirectory(options.data);
     try {
       const found = existsSync(path) ? readClusterFile(path) : undefined;
@@ -102,7 +102,7 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
           saveMode(options.data, keepsMode ? respPortMode : undefined);
           // The permit comes first, because a start that finds the cluster file gives none.
           if (found === undefined) grantBootstrapPermit(options.data, file);
-          writeFileDurably(path, formatClusterFile(file));
+          writePrivateFile(path, formatClusterFile(file));
         });
       const running = { ...file, nodes: remainingNodesOf(file, options.data) };
       return {

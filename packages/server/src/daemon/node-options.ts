@@ -9,7 +9,8 @@ import { tlsSettings } from "./tls.ts";
 export function nodeOptions(values: SettingValues, supervised: boolean): NodeOptions {
   return {
     clusterFile: values.cluster,
-    join: joinFrom(values),
+    join: values.join?.[0],
+    joinToken: values.joinToken,
     name: values.name as string,
     zone: values.zone,
     machine: values.machine,
@@ -58,9 +59,4 @@ function addressesFrom(values: SettingValues): Partial<NodeAddresses> {
     ...(peerPort !== undefined && { peerPort }),
     ...(httpPort !== undefined && { httpPort }),
   };
-}
-
-function joinFrom({ join, joinToken: token }: SettingValues): NodeOptions["join"] {
-  const address = join?.[0];
-  return address === undefined ? undefined : { address, token };
 }

@@ -39,8 +39,9 @@ import { type UserSettings, usersOfSettings } from "./users.ts";
 export interface NodeOptions extends GivenSettings {
   /** Undefined if the node finds its cluster through `join`. */
   readonly clusterFile: string | undefined;
-  /** The address of a node of the cluster to join, and the join token. */
-  readonly join?: { readonly address: string; readonly token: string | undefined } | undefined;
+  /** The address of a node of the cluster to join. */
+  readonly join?: string | undefined;
+  readonly joinToken?: string | undefined;
   readonly name: string;
   /** The parent of the node's data directory. */
   readonly data: string;
@@ -251,7 +252,7 @@ function joinState(
   lifecycle: NodeLifecycle,
   host: HostProcess,
 ): JoinState {
-  const { join, patient = false } = options;
+  const { joinToken, patient = false } = options;
   return {
     plan: identity.plan.nodes.size === 0 ? undefined : { cluster: identity.plan.clusterId, node: identity.node },
     otherPlans: () => (file === undefined ? [] : otherPlansOf(file, identity.plan)),
@@ -264,7 +265,7 @@ function joinState(
       lifecycle.reportWaiting(why);
       return true;
     },
-    token: join?.token ?? (file === undefined ? undefined : joinTokenOf(file.cluster)),
+    token: joinToken ?? (file === undefined ? undefined : joinTokenOf(file.cluster)),
     onOperatorNeeded: (why) => {
       if (patient) lifecycle.reportWaiting(why);
       return patient;
@@ -279,7 +280,7 @@ function joinState(
 
 /** Returns the default addresses of a node that is in no cluster file. Throws SHERD_CONFIG_INVALID. */
 function addressesToJoin({ name, addresses, join }: NodeOptions): ClusterFileNode {
-  const host = addresses.host ?? (isLoopback(join?.address ?? "") ? LOOPBACK : undefined);
+  const host = addresses.host ?? (isLoopback(join ?? "") ? LOOPBACK : undefined);
   if (host === undefined)
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
@@ -317,7 +318,7 @@ function seedsOf(file: ClusterFile | undefined, options: NodeOptions): string[] 
   const peerAddressOf = ({ host, peerPort }: ClusterFileNode): string => socketText(host, peerPort);
   const own = file?.nodes.find((node) => node.name === options.name);
   // All nodes may be started with the same `join`, including the one that it names.
-  const joined = [options.join?.address ?? []].flat().filter((address) => address !== (own && peerAddressOf(own)));
+  const joined = [options.join ?? []].flat().filter((address) => address !== (own && peerAddressOf(own)));
   const all = new Set([...joined, ...options.seeds, ...others.map(peerAddressOf)]);
   return [...all].slice(0, SEEDS_MAX);
 }

@@ -1,4 +1,4 @@
-import { randomInt } from "node:crypto";
+import { createHmac, randomInt } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { deflateRaw, inflateRaw, crc32 as zlibCrc32 } from "node:zlib";
 import { SherdError } from "../core/base/index.ts";
@@ -22,6 +22,7 @@ export function platformEnv(options: HostEnvOptions): Env {
     monotonicMs: () => performance.now(),
     wallMs: () => Date.now(),
     random32: () => randomInt(2 ** 32),
+    hmac: (key, bytes) => createHmac("sha256", key).update(bytes).digest(),
     checksum: (bytes, seed = 0) => zlibCrc32(bytes, seed),
     latin1: (bytes) => Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length),
     deflate: (bytes, done) => {

@@ -7,6 +7,7 @@ import type { Bug } from "./bug.ts";
 import { comparisonBugs } from "./comparison-bugs.ts";
 import { oldCopyBugs } from "./old-copy-bugs.ts";
 import { recoveryBugs } from "./recovery-bugs.ts";
+import { secretBugs } from "./secret-bugs.ts";
 import { FREQUENT_RESTARTS } from "./timings.ts";
 
 /** The name of the file in which `SavedMap` stores the cluster map. */
@@ -287,5 +288,6 @@ export const memberBugs: readonly Bug[] = [
   },
   ...recoveryBugs,
   ...oldCopyBugs,
+  ...secretBugs,
   ...comparisonBugs,
 ];

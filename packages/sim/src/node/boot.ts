@@ -29,7 +29,7 @@ import { laneOf } from "sherd/core/replication/messages";
 import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { openStore, type Store } from "sherd/core/storage/store";
 import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
-import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
+import { JoinClient, openPeers, type PeerCredentials, type Peers, type PeersHandler } from "sherd/core/transport";
 import { faultyLinks } from "../network/index.ts";
 import { type Random } from "../world/index.ts";
 import { FalseAlarms } from "./comparisons.ts";
@@ -66,6 +66,7 @@ export interface BootOptions extends SimHostOptions {
   readonly seeds: readonly string[];
   /** If undefined, a new data directory bootstraps from the plan without sending join requests. */
   readonly joinState: JoinState | undefined;
+  readonly credentials: PeerCredentials;
   readonly serves: (node: Node, store: Store) => void;
 }
 
@@ -213,7 +214,8 @@ export class Boot {
     const identity = { ...self, nodeId: self.id, clusterId: plan.clusterId, directoryId: self.directory };
     const savedMap = new SavedMap(disk);
     const map = savedMap.startFrom(plan);
-    const peers = openPeers(env, bound, disk, { self: identity, map, seeds, levels, laneOf }, events);
+    const credentials = { ...this.#options.credentials, isFounding: !bootstrapped && plan.nodes.size > 0 };
+    const peers = openPeers(env, bound, disk, { self: identity, map, seeds, levels, credentials, laneOf }, events);
     const faulty = faultyLinks(self.id, peers, network, world, random.stream("messages"), run);
     const links = observeLinks(faulty, process, world.coverage, watcher);
     const onMessageLost = (to: NodeId): void => network.onMessageLost(self.id, to);
@@ -407,6 +409,8 @@ class LateEvents implements LogHandler, PeersHandler {
   readonly isBootstrapped = (): boolean =>
     this.#options.disk.readFile(BOOTSTRAPPED) !== undefined ||
     this.#components?.bootstrapBarrier.missingNodes.length === 0;
+
+  readonly hasCurrentMap = (): boolean => this.#components?.map.isCurrent === true;
 
   readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (request, answer) => {
     const claim = { certified: true, tokenHash: undefined, nowMs: 0 };

@@ -1,3 +1,4 @@
+import { createHmac } from "node:crypto";
 import { deflateRawSync, inflateRawSync, crc32 as zlibCrc32 } from "node:zlib";
 import { latin1, SherdError } from "sherd/core/base";
 import type { Engine, EngineBatch, EngineSnapshot, Env } from "sherd/core/env";
@@ -58,6 +59,10 @@ export class SimEnv implements Env {
 
   random32(): number {
     return this.#random.u32();
+  }
+
+  hmac(key: string, bytes: Uint8Array): Uint8Array {
+    return createHmac("sha256", key).update(bytes).digest();
   }
 
   checksum(bytes: Uint8Array, seed?: number): number {

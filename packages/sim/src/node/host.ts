@@ -15,6 +15,7 @@ import type { ServerInfo } from "sherd/core/service/admin";
 import { type ClientSocket, type Connection, Connections } from "sherd/core/service/connection";
 import type { Store, StoreOptions } from "sherd/core/storage/store";
 import type { LogOptions } from "sherd/core/storage/wal";
+import type { PeerCredentials } from "sherd/core/transport";
 import { type BadContents, SimDisk } from "../disk/index.ts";
 import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
@@ -135,6 +136,8 @@ export class SimHost {
   seeds: readonly string[] = [];
   /** If set, a node with a new data directory sends join requests before it bootstraps. */
   joinState: JoinState | undefined;
+  /** What the settings of the next process give it to authenticate peers. */
+  credentials: PeerCredentials = {};
   readonly disk: SimDisk;
   readonly slowApplying: SlowApplying;
   readonly clocks: Clocks = { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 };
@@ -443,6 +446,7 @@ export class SimHost {
       self: this.info,
       seeds: this.seeds,
       joinState: this.joinState,
+      credentials: this.credentials,
       serves: (node, store) => {
         this.#node = node;
         this.#store = store;

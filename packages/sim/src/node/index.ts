@@ -10,6 +10,7 @@
  */
 
 export { drawComparisonLimits } from "./comparisons.ts";
+export { SimEnv } from "./env.ts";
 export { type HostProxy, SimHost, type Sizes } from "./host.ts";
 export { isAboutSnapshotLease } from "./level-checker.ts";
 export { replaceMethods } from "./observed-raft.ts";

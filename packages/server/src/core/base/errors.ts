@@ -81,6 +81,8 @@ export const errorCatalogue = {
     "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/run/upgrade.md).",
   SHERD_PEER_SAME_ID:
     "Another process with a different data directory uses this node's id. Stop the process that does not belong to the cluster.",
+  SHERD_PEER_SECRET:
+    "A cluster with a password and without node certificates connects only nodes that prove its secret. Give all nodes of a new cluster the same requirePass or aclFile, and the same version of sherd. Start a node that is new to a running cluster with the output of `sherd cluster token` in SHERD_JOIN_TOKEN. If the address is not that of your node, another program is using the peer port (docs/guide/security.md, Nodes without certificates).",
   SHERD_PEERS_DAMAGED:
     "The file of known peers is corrupt. Restore it. Alternatively, if no node has lost its data directory, delete the file and start with --seeds.",
   SHERD_PEER_FRAME:

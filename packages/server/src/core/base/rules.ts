@@ -368,6 +368,9 @@ const FIRST_LEVELS = {
   // Level 10: the RESP port as a single server
   /** The cluster map stores the parameters of CONFIG SET, and nodes run CONFIG RESETSTAT for each other. */
   sharesNodeParameters: 10,
+  // Level 10: peers
+  /** The map has a secret, which peers prove to each other if the cluster has a password. Join tokens are not sent. */
+  hasPeerSecret: 10,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

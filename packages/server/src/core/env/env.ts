@@ -13,8 +13,10 @@ export interface Env {
   monotonicMs(): number;
   /** Milliseconds since 1970 on this host's clock, which may jump. Expiry uses `Clock` instead. */
   wallMs(): number;
-  /** 32 random bits. */
+  /** 32 random bits. Those of a real node are cryptographically secure. */
   random32(): number;
+  /** HMAC-SHA-256. The key is the text's UTF-8 bytes. */
+  hmac(key: string, bytes: Uint8Array): Uint8Array;
   /** CRC-32, with the same result as `base/crc32`. Real nodes use zlib's implementation. */
   checksum(bytes: Uint8Array, seed?: number): number;
   /** Decodes latin1, with the same result as `base/text` but possibly faster. */

@@ -29,6 +29,7 @@ import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
 import type { SafeSettings } from "./cluster-map/safe-settings.ts";
+import type { SecretSetup } from "./cluster-map/secret-setup.ts";
 import type { DataSize } from "./data-size/data-size.ts";
 import type { DiskMonitor } from "./disk-health/index.ts";
 import { type SkipDecider, type StoppedReplicas } from "./failed-commands/index.ts";
@@ -56,6 +57,7 @@ interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
   readonly emptyShards: EmptyShardRemover;
   readonly safeSettings: SafeSettings;
+  readonly secretSetup: SecretSetup;
   readonly eviction: ClusterEviction;
   readonly comparison: ReplicaComparison;
   readonly pacer: CatchUpPacer;
@@ -268,6 +270,7 @@ export class EventLoop {
     this.#deps.reconciler.tick();
     this.#deps.emptyShards.tick(nowMs);
     this.#deps.safeSettings.tick();
+    this.#deps.secretSetup.tick(nowMs);
     this.#deps.comparison.tick();
     this.#deps.dataSize.tick(nowMs);
     this.#deps.writeLimiter.tick(nowMs);

@@ -45,6 +45,7 @@ import { LocalMap } from "./cluster-map/local-map.ts";
 import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
 import { SafeSettings } from "./cluster-map/safe-settings.ts";
+import { SecretSetup } from "./cluster-map/secret-setup.ts";
 import { ContainedExceptions } from "./contained-exceptions.ts";
 import { DataSize } from "./data-size/data-size.ts";
 import { DiskMonitor, type DiskReports } from "./disk-health/index.ts";
@@ -324,7 +325,12 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const reconciler = new ReplicaReconciler({ ...cluster, host });
   const coordinatorSetup = new CoordinatorSetup(cluster);
   const emptyShards = new EmptyShardRemover(cluster, options.emptyShardMs);
-  const mapJobs = { coordinatorSetup, emptyShards, safeSettings: new SafeSettings(cluster) };
+  const mapJobs = {
+    coordinatorSetup,
+    emptyShards,
+    safeSettings: new SafeSettings(cluster),
+    secretSetup: new SecretSetup(cluster),
+  };
   const loop = new EventLoop({ ...cluster, ...mapJobs, raftEvents, scheduler, host, reconciler });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };

@@ -51,6 +51,8 @@ export const FRAME_ROUTES = 10;
 export const FRAME_RELAY_REQUEST = 11;
 export const FRAME_FRAGMENT = 12;
 export const FRAME_ACK = 13;
+export const FRAME_CHALLENGE = 14;
+export const FRAME_SIGNED = 15;
 
 /** The first frame that each side of a connection sends. */
 export interface Hello {
@@ -88,6 +90,7 @@ const REFUSAL_CODES: readonly ErrorCode[] = [
   "SHERD_LEVEL_TOO_LOW",
   "SHERD_NODE_REMOVED",
   "SHERD_DATA_OUTLIVED",
+  "SHERD_PEER_SECRET",
 ];
 /** A node that is refused with one of these codes must shut down. */
 export const FATAL_REFUSALS: ReadonlySet<ErrorCode> = new Set([
@@ -120,7 +123,7 @@ function readOptionalId(input: ByteReader): string | undefined {
   return /^0+$/.test(id) ? undefined : id;
 }
 
-function writeShortText(out: ByteWriter, text: string, bytesMax: number): void {
+export function writeShortText(out: ByteWriter, text: string, bytesMax: number): void {
   const bytes = utf8Bytes(text);
   assert(bytes.length <= bytesMax, "a node's name and host fit their length byte");
   out.u8(bytes.length);

@@ -17,6 +17,9 @@
  * node's data directory and its boot counter (the number of times that it has started). It also lists all other nodes
  * that the sender knows. Later changes to that list spread by gossip.
  *
+ * Once the cluster has a secret, a challenge comes before the hellos, in which both sides prove it (`challenge.ts`).
+ * `peer-gate.ts` decides when that proof is required.
+ *
  * A node that cannot dial a peer dials it through a third node, a *relay*, which only copies bytes (`relay.ts`). Nodes
  * tell each other whom they cannot dial (`route-table.ts`). The direct path is probed, and takes over when it is stable.
  * To the layers above, each change of route is an ordinary reconnection.
@@ -26,6 +29,8 @@
  *
  * Invariants
  * - No message from a node is delivered before its directory id and boot counter are durable on this node.
+ * - A node that has the secret of a cluster with a password sends no hello to, and acts on no frame of, a peer that has
+ *   shown neither a certificate nor a key.
  * - A node that presents an unexpected directory id or an older boot counter is refused and told why.
  * - A link carries messages only while it is up at one of its ends, so Raft and routing agree on which links work.
  * - A relay connects only members, over one hop, and holds a bounded number of their bytes.
@@ -36,11 +41,13 @@
  * This folder does not interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
 export { DirectProbe } from "./direct-probe.ts";
-export { JoinClient } from "./join-client.ts";
+export { JoinClient, type JoinKeys } from "./join-client.ts";
 export { Backoff, Link } from "./link.ts";
+export { PeerGate } from "./peer-gate.ts";
 export { PEERS_FILE } from "./peer-registry.ts";
 export { openPeers } from "./peers.ts";
 export { RouteTable } from "./route-table.ts";
+export { readSavedSecret, SECRET_FILE, saveSecret } from "./secret-file.ts";
 export { SendQueue } from "./send-queue.ts";
 export { SendWindow } from "./send-window.ts";
-export type { Peers, PeersHandler } from "./types.ts";
+export type { PeerCredentials, Peers, PeersHandler } from "./types.ts";

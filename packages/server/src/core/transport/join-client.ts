@@ -1,15 +1,32 @@
-import { TICK_MS } from "../base/index.ts";
+import { type NodeId, TICK_MS } from "../base/index.ts";
 import type { Env, Network } from "../env/index.ts";
 import type { JoinReply, JoinRequest } from "../replication/cluster/index.ts";
+import type { Keyring } from "./challenge.ts";
+import { NEEDS_TOKEN } from "./peer-gate.ts";
 import { parseSeed } from "./seeds.ts";
 import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 
+/** The keys with which a new node can authenticate its join requests. */
+export interface JoinKeys {
+  readonly keys: readonly string[];
+  /** True if the cluster is known to have one of the keys, so that an admission without a proof is a stranger's. */
+  readonly expectsProof: boolean;
+}
+
+const NOT_PROVEN =
+  "no node that has replied knows the token or the secret of this node. If its token has expired, `sherd cluster token` creates a new one";
+const NO_KEYS: JoinKeys = { keys: [], expectsProof: false };
+
 /** Sends a join request for a new data directory to several addresses, and collects the replies. */
 export class JoinClient implements StreamOwner {
+  readonly keyring: Keyring;
+  readonly #env: Env;
+  readonly #network: Pick<Network, "dial">;
+  readonly #expectsProof: boolean;
   readonly #joinRequest: JoinRequest;
   readonly #done: (replies: readonly JoinReply[]) => void;
   readonly #streams: Set<PeerStream> = new Set();
-  readonly #replies: JoinReply[] = [];
+  readonly #replies: { readonly reply: JoinReply; readonly isProven: boolean }[] = [];
   #nowMs = 0;
   #isDone = false;
 
@@ -20,16 +37,22 @@ export class JoinClient implements StreamOwner {
     addresses: readonly string[],
     joinRequest: JoinRequest,
     done: (replies: readonly JoinReply[]) => void,
+    { keys, expectsProof }: JoinKeys = NO_KEYS,
   ) {
+    const self: NodeId = joinRequest.plan?.node ?? joinRequest.info.id;
+    this.keyring = { self, opensWithChallenge: keys.length > 0, isJoining: true, keysFor: () => keys };
+    this.#env = env;
+    this.#network = network;
+    this.#expectsProof = expectsProof;
     this.#joinRequest = joinRequest;
     this.#done = done;
-    for (const address of addresses.map(parseSeed)) this.#dial(env, network, address);
+    for (const address of addresses.map(parseSeed)) this.#dial(address);
   }
 
-  #dial(env: Env, network: Pick<Network, "dial">, { host, port }: PeerAddress): void {
-    const stream = new PeerStream(env, this, this.#nowMs, { host, port, expected: undefined });
+  #dial({ host, port }: PeerAddress, skipsChallenge = false): void {
+    const stream = new PeerStream(this.#env, this, this.#nowMs, { host, port, expected: undefined, skipsChallenge });
     this.#streams.add(stream);
-    stream.attach(network.dial(host, port, stream));
+    stream.attach(this.#network.dial(host, port, stream));
   }
 
   /** Call every TICK_MS. */
@@ -45,11 +68,15 @@ export class JoinClient implements StreamOwner {
   }
 
   onJoinReply(stream: PeerStream, reply: JoinReply): void {
-    this.#replies.push(reply);
+    const { challenge } = stream;
+    const secret = reply.secret === undefined ? {} : { secret: challenge.mask(reply.secret) };
+    this.#replies.push({ reply: { ...reply, ...secret }, isProven: challenge.proof !== undefined });
     this.#end(stream);
   }
 
+  /** A version that does not know challenges closes the connection, and is asked again without one. */
   onEnd(stream: PeerStream): void {
+    if (stream.challenge.awaitsReply && !this.#expectsProof) this.#dial(stream.target as PeerAddress, true);
     this.#end(stream);
   }
 
@@ -83,6 +110,17 @@ export class JoinClient implements StreamOwner {
   #finishIfAllEnded(): void {
     if (this.#isDone || this.#streams.size > 0) return;
     this.#isDone = true;
-    this.#done(this.#replies);
+    this.#done(this.#credibleReplies());
+  }
+
+  /** A stranger may hold the port of a member that is down. It must not take the node into a cluster of its own. */
+  #credibleReplies(): JoinReply[] {
+    const proven = this.#replies.filter(({ isProven }) => isProven).map(({ reply }) => reply);
+    if (proven.length > 0) return proven;
+    const replies = this.#replies.map(({ reply }) => reply);
+    if (!this.#expectsProof && !replies.some(({ detail }) => detail === NEEDS_TOKEN)) return replies;
+    return replies.map((reply) =>
+      reply.kind === "in" || reply.kind === "free" ? { kind: "no", cluster: reply.cluster, detail: NOT_PROVEN } : reply,
+    );
   }
 }

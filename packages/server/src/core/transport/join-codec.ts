@@ -1,5 +1,5 @@
 import { isHexId, utf8, utf8Bytes } from "../base/index.ts";
-import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
+import { isSecretValue, type JoinReply, type JoinRequest, type NodeInfo } from "../replication/cluster/index.ts";
 import { isHost, isName, MalformedPeerBytes } from "./codec.ts";
 
 const JOIN_REPLY_KINDS: readonly unknown[] = [
@@ -38,11 +38,16 @@ export function readJoinRequest(body: Uint8Array): JoinRequest {
 }
 
 export function readJoinReply(body: Uint8Array): JoinReply {
-  const { kind, cluster, detail } = fromJson(body) as Partial<JoinReply>;
+  const { kind, cluster, detail, secret } = fromJson(body) as Partial<JoinReply>;
   if (!JOIN_REPLY_KINDS.includes(kind) || typeof cluster !== "string" || !isHexId(cluster)) {
     throw new MalformedPeerBytes("an invalid reply to a join request");
   }
-  return { kind: kind as JoinReply["kind"], cluster, ...(isText(detail) && { detail }) };
+  return {
+    kind: kind as JoinReply["kind"],
+    cluster,
+    ...(isText(detail) && { detail }),
+    ...(isSecretValue(secret) && { secret }),
+  };
 }
 
 function fromJson(body: Uint8Array): object {

@@ -1,6 +1,6 @@
 /** Limits shared by several files of this folder. Sizes are in bytes, times in milliseconds. */
 
-import { MIB } from "../base/index.ts";
+import { KIB, MIB } from "../base/index.ts";
 
 /** Maximum size of a frame, and so of a message, between nodes. The largest log entry fits with a margin. */
 export const PEER_FRAME_BYTES_MAX: number = 32 * MIB;
@@ -23,3 +23,15 @@ export const PEER_BUSY_SILENCE_MS = 60_000;
  * shorter timeout is enough. It must still cover one step of a command, such as a sort, which can take seconds.
  */
 export const PEER_BUSY_GAP_MS = 15_000;
+/**
+ * Maximum frame size before the handshake completes. A hello that lists all nodes with the longest names and hosts
+ * fits.
+ */
+export const PEER_HELLO_BYTES_MAX: number = 256 * KIB;
+export const PEER_DIAL_MS = 1_000;
+export const PEER_HANDSHAKE_MS = 2_000;
+/**
+ * A drain shows that the peer reads only if this many ticks in a row have found the connection full. With TLS, every
+ * write applies backpressure for a moment, and then drains into the kernel's buffer even if the peer has vanished.
+ */
+export const BACKPRESSURE_TICKS_MIN = 2;

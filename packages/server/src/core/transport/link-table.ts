@@ -1,11 +1,11 @@
 import { assert, NODES_MAX, type NodeId, type RateLimitedLog } from "../base/index.ts";
-import type { Env } from "../env/index.ts";
+import type { CloseReason, Env } from "../env/index.ts";
 import { Link, peerAddress } from "./link.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
 import type { Routes } from "./relay-codec.ts";
 import { RouteTable } from "./route-table.ts";
 import type { Seeds } from "./seeds.ts";
-import type { PeerAddress, PeerStream } from "./stream.ts";
+import type { DialTarget, PeerAddress, PeerStream } from "./stream.ts";
 import type { PeersMap } from "./types.ts";
 
 interface LinkTableDependencies {
@@ -179,6 +179,34 @@ export class LinkTable {
     link.needsRelay = false;
     link.hadRelay = this.routes.relaysTo(link.node).length > 0;
     link.outgoing = this.#deps.dial(address, link.node);
+  }
+
+  /**
+   * A seed or a probe was answered, or the address now belongs to another node. The sender's own addresses were recorded
+   * from its hello.
+   */
+  onReachedOtherNode(stream: PeerStream, target: DialTarget, sender: NodeId, nowMs: number): void {
+    if (this.isMember(sender) && target.relay === undefined) {
+      const link = this.getOrCreate(sender);
+      link.probe?.onAnswer(stream);
+      if (!link.isOutgoingReady) {
+        link.addFallbackAddress(target);
+        link.backoff.reset();
+        this.dial(link);
+      }
+    }
+    this.#deps.seeds.answered(stream, nowMs);
+    this.#deps.drop(stream);
+  }
+
+  /** Removes a closed stream. Returns the link that it belonged to, if any. */
+  onEnd(stream: PeerStream, reason: CloseReason, nowMs: number): Link | undefined {
+    const node = stream.target === undefined ? stream.peer?.id : stream.target.expected;
+    const link = node === undefined ? undefined : this.#links.get(node);
+    if (link?.incoming === stream) link.remove(stream);
+    else if (link?.outgoing !== stream) return void this.#deps.seeds.failed(stream, nowMs);
+    else if (link.outgoingEnded(reason, nowMs)) this.dial(link);
+    return link;
   }
 
   /** Handles the restart of a peer, possibly at a new address: closes the streams to its old process and redials. */

@@ -15,6 +15,7 @@ import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
 import { HandshakeValidator } from "./handshake-validation.ts";
 import type { Link } from "./link.ts";
 import { LinkTable } from "./link-table.ts";
+import { NOT_ADVERTISED, PeerGate, unproven } from "./peer-gate.ts";
 import { type Learned, PeerRegistry } from "./peer-registry.ts";
 import { Relay } from "./relay.ts";
 import type { RelayRequest, Routes } from "./relay-codec.ts";
@@ -45,9 +46,10 @@ export function openPeers(
 
 /**
  * Sends and delivers messages, and runs the handshake of every stream. `LinkTable` decides whom to dial, and
- * `HandshakeValidator` whom to accept.
+ * `PeerGate` and `HandshakeValidator` whom to accept.
  */
 class PeerNetwork implements Peers, StreamOwner {
+  readonly keyring: PeerGate;
   readonly #env: Env;
   readonly #network: Network;
   readonly #handler: PeersHandler;
@@ -77,6 +79,7 @@ class PeerNetwork implements Peers, StreamOwner {
     const { nodeId: id, name, addresses, bootCounter, directoryId: directory } = self;
     this.#selfInfo = { id, name, addresses, bootCounter, directory };
     this.#registry = new PeerRegistry(env, disk, self, (node) => this.#links.has(node));
+    this.keyring = new PeerGate(env, disk, options, this.#registry, handler);
     this.#seeds = new Seeds(env, options.seeds);
     this.#relay = new Relay(network);
     this.#newestLevel = options.levels.newest;
@@ -165,6 +168,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   update(map: PeersMap): void {
     if (this.#closed) return;
+    this.keyring.update(map);
     this.#clusterIds.update(map);
     this.#links.setMembers(map);
     this.#dialMissing();
@@ -245,7 +249,9 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onOpen(stream: PeerStream): void {
     stream.startedMs = this.#nowMs;
-    this.#sendHello(stream, stream.target?.expected);
+    if (!this.keyring.isLocked || stream.challenge.proof !== undefined)
+      return this.#sendHello(stream, stream.target?.expected);
+    this.onBroken(stream, "SHERD_PEER_SECRET", `the node at ${stream.remote} has not proved the cluster's secret.`);
   }
 
   #sendHello(stream: PeerStream, expected: NodeId | undefined): void {
@@ -257,20 +263,27 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onHello(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
+    const isAdmitted = this.keyring.admits(stream, sender.id);
+    if (!isAdmitted && this.keyring.isLocked) {
+      const { code, detail } = this.#validator.reasonToExclude(stream, sender) ?? unproven(sender);
+      return this.#refuse(stream, code, detail);
+    }
     if (this.#registry.isSelf(sender)) return this.#onReachedSelf(stream);
     const result = this.#validator.validate(stream, hello, this.#links.isMember(sender.id), this.#links.clusterSize);
     if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
     if (result.kind === "shut down") return this.#shutDown(result.code, result.detail);
     if (result.kind === "reply only") return this.#replyWithoutAccepting(stream, sender, result.why);
+    if (!isAdmitted) return this.#drop(stream, "failed");
     this.#onLearned(this.#registry.recordHandshake(sender), sender);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
     const rules = rulesAt(Math.min(this.#newestLevel, stream.peerLevel));
     stream.exchangesRoutes = rules.relaysConnections;
     stream.interleaves = rules.interleavesMessages;
-    if (stream.target === undefined) this.#acceptIncoming(stream, hello);
+    if (!this.keyring.isDirect(stream, sender)) this.#onIndirect(stream, sender);
+    else if (stream.target === undefined) this.#acceptIncoming(stream, hello);
     else if (stream.target.expected === sender.id) this.#acceptOutgoing(stream, sender);
-    else this.#onReachedOtherNode(stream, stream.target, sender);
+    else this.#links.onReachedOtherNode(stream, stream.target, sender.id, this.#nowMs);
   }
 
   /**
@@ -337,26 +350,16 @@ class PeerNetwork implements Peers, StreamOwner {
     link.reportChanges(this.#handler, this.#nowMs);
   }
 
-  /**
-   * A seed or a probe was answered, or the address now belongs to another node. The sender's own addresses were recorded
-   * from its hello.
-   */
-  #onReachedOtherNode(stream: PeerStream, target: DialTarget, sender: NodeInfo): void {
-    if (this.#links.isMember(sender.id) && target.relay === undefined) {
-      const link = this.#links.getOrCreate(sender.id);
-      link.probe?.onAnswer(stream);
-      if (!link.isOutgoingReady) {
-        link.addFallbackAddress(target);
-        link.backoff.reset();
-        this.#links.dial(link);
-      }
-    }
+  /** Both ends learn the current addresses, and the dialer then uses the advertised one. */
+  #onIndirect(stream: PeerStream, sender: NodeInfo): void {
     this.#seeds.answered(stream, this.#nowMs);
-    this.#drop(stream, "failed");
+    if (stream.target?.expected === sender.id) this.#replyWithoutAccepting(stream, sender, NOT_ADVERTISED);
+    else if (stream.target === undefined) this.#sendHello(stream, sender.id);
+    else this.#drop(stream, "failed");
   }
 
   onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void {
-    this.#handler.onJoinRequest?.(joinRequest, (reply) => {
+    this.keyring.onJoinRequest(stream, joinRequest, (reply) => {
       if (stream.closed) return;
       stream.sendJoinReply(reply);
       this.#drop(stream, "failed");
@@ -370,8 +373,10 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onRefusal(stream: PeerStream, refusal: Refusal): void {
     const { code, cluster, node } = refusal;
+    if (!this.keyring.believes(stream)) return this.#drop(stream, "failed");
+    const isFirstDemand = code === "SHERD_PEER_SECRET" && this.keyring.onProofDemanded(stream);
     const retryTarget = this.#clusterIds.retryWithOriginalId(refusal, stream);
-    if (retryTarget === undefined) this.#logError(code, stream, refusal.detail);
+    if (retryTarget === undefined && !isFirstDemand) this.#logError(code, stream, refusal.detail);
     this.#drop(stream, "failed");
     // Only seeds are redialed here. A link redials by itself.
     if (retryTarget !== undefined && retryTarget.expected === undefined) this.#dialStream(retryTarget, undefined);
@@ -438,20 +443,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onEnd(stream: PeerStream, reason: CloseReason): void {
     if (!this.#streams.delete(stream)) return;
-    const { target } = stream;
-    if (target === undefined) {
-      const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
-      if (link?.incoming !== stream) return;
-      link.remove(stream);
-      link.reportChanges(this.#handler, this.#nowMs);
-    } else if (target.expected === undefined) {
-      this.#seeds.failed(stream, this.#nowMs);
-    } else {
-      const link = this.#links.get(target.expected);
-      if (link?.outgoing !== stream) return;
-      if (link.outgoingEnded(reason, this.#nowMs)) this.#links.dial(link);
-      link.reportChanges(this.#handler, this.#nowMs);
-    }
+    this.#links.onEnd(stream, reason, this.#nowMs)?.reportChanges(this.#handler, this.#nowMs);
   }
 
   // --- gossip

@@ -1,6 +1,6 @@
 import { ByteWriter, RELAYED_CONNECTIONS_MAX } from "../base/index.ts";
 import type { Connection, ConnectionHandler, Network } from "../env/index.ts";
-import { FRAME_HELLO, PREAMBLE_BYTES } from "./codec.ts";
+import { FRAME_CHALLENGE, FRAME_HELLO, PREAMBLE_BYTES } from "./codec.ts";
 import { FRAME_HEADER_BYTES } from "./frames.ts";
 import { PEER_BUSY_SILENCE_MS, PEER_SILENCE_MS } from "./limits.ts";
 import { RELAY_READY, type RelayRequest } from "./relay-codec.ts";
@@ -82,11 +82,12 @@ class Tunnel {
     const toDialer = new Pipe(this.#target, this.#dialer);
   }
 
-  /** The dialer must wait for the target, and begin with a hello. Another relay request would add a second hop. */
+  /** The dialer must wait for the target, and begin a handshake. Another relay request would add a second hop. */
   #accepts(bytes: Uint8Array): boolean {
     const kindAt = FIRST_FRAME_KIND_AT - this.#bytesFromDialer;
     this.#bytesFromDialer += bytes.length;
-    return this.#isReady && (kindAt < 0 || kindAt >= bytes.length || bytes[kindAt] === FRAME_HELLO);
+    const kind = bytes[kindAt];
+    return this.#isReady && (kind === undefined || kind === FRAME_HELLO || kind === FRAME_CHALLENGE);
   }
 
   close(): void {

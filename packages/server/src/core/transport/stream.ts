@@ -3,7 +3,6 @@ import {
   ByteWriter,
   type ClusterId,
   type ErrorCode,
-  KIB,
   LEVEL_1,
   type Level,
   type NodeId,
@@ -11,9 +10,11 @@ import {
 } from "../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
 import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
+import { Challenge, type Keyring } from "./challenge.ts";
 import {
   FRAME_ACK,
   FRAME_BUSY,
+  FRAME_CHALLENGE,
   FRAME_FRAGMENT,
   FRAME_GOSSIP,
   FRAME_HELLO,
@@ -25,6 +26,7 @@ import {
   FRAME_REFUSE,
   FRAME_RELAY_REQUEST,
   FRAME_ROUTES,
+  FRAME_SIGNED,
   type Hello,
   MalformedPeerBytes,
   PEER_PROTOCOL_VERSION,
@@ -45,22 +47,18 @@ import { FRAGMENT_HEADER_BYTES, FragmentAssembler } from "./fragments.ts";
 import { FrameReader, forEachMessage } from "./frame-reader.ts";
 import { beginFrame, endFrame } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
-import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
+import {
+  BACKPRESSURE_TICKS_MIN,
+  PEER_BUSY_GAP_MS,
+  PEER_BUSY_SILENCE_MS,
+  PEER_DIAL_MS,
+  PEER_FRAME_BYTES_MAX,
+  PEER_HANDSHAKE_MS,
+  PEER_HELLO_BYTES_MAX,
+  PEER_SILENCE_MS,
+} from "./limits.ts";
 import { type RelayRequest, type Routes, readRelayRequest, readRoutes, writeRoutes } from "./relay-codec.ts";
 import { ACK_BYTES } from "./send-window.ts";
-
-/**
- * Maximum frame size before the handshake completes. A hello that lists all nodes with the longest names and hosts
- * fits.
- */
-const PEER_HELLO_BYTES_MAX = 256 * KIB;
-const PEER_DIAL_MS = 1_000;
-const PEER_HANDSHAKE_MS = 2_000;
-/**
- * A drain shows that the peer reads only if this many ticks in a row have found the connection full. With TLS, every
- * write applies backpressure for a moment, and then drains into the kernel's buffer even if the peer has vanished.
- */
-const BACKPRESSURE_TICKS_MIN = 2;
 
 export interface PeerAddress {
   readonly host: string;
@@ -71,13 +69,15 @@ export interface DialTarget extends PeerAddress {
   readonly expected: NodeId | undefined;
   /** The node through which the stream is dialed, if it is not dialed directly. */
   readonly relay?: NodeId | undefined;
+  readonly skipsChallenge?: boolean;
 }
 
 type OpenConnectionHandler = Omit<ConnectionHandler, "onOpen">;
 
 /** Receives the events of a stream. No method is called after `close`. */
 export interface StreamOwner {
-  /** An outgoing stream has connected. The owner must send a hello or a join request. */
+  readonly keyring: Keyring;
+  /** An outgoing stream has connected, and any challenge is answered. The owner must send a hello or a join request. */
   onOpen(stream: PeerStream): void;
   /** Called at most once per stream. The owner calls `accept`, or refuses the peer and closes the stream. */
   onHello(stream: PeerStream, hello: Hello): void;
@@ -135,6 +135,7 @@ export class PeerStream implements ConnectionHandler {
   /** True if both nodes support the rule `interleavesMessages`. */
   interleaves = false;
   peerRoutes: Routes | undefined;
+  readonly challenge: Challenge;
 
   readonly #env: Env;
   readonly #owner: StreamOwner;
@@ -154,6 +155,8 @@ export class PeerStream implements ConnectionHandler {
   #preambleLength = 0;
   #preambleSent = false;
   #helloSeen = false;
+  /** The frame that follows a challenge, if that has not drained yet. */
+  #heldFrame: Uint8Array | undefined;
   /** True while an outgoing stream is not yet connected. */
   #connecting: boolean;
   #lastActiveMs: number;
@@ -176,6 +179,7 @@ export class PeerStream implements ConnectionHandler {
     this.#connecting = target !== undefined;
     this.startedMs = nowMs;
     this.#lastActiveMs = nowMs;
+    this.challenge = new Challenge(env, owner.keyring);
     this.#reader = new FrameReader(env, PEER_HELLO_BYTES_MAX);
   }
 
@@ -222,8 +226,9 @@ export class PeerStream implements ConnectionHandler {
     const busyMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_BUSY_GAP_MS;
     const silenceMsMax = this.blockedNotices === 0 ? PEER_SILENCE_MS : busyMsMax;
     if (this.peer !== undefined) return nowMs - this.#lastActiveMs > silenceMsMax ? "silent" : undefined;
-    const hops = this.target?.relay === undefined ? 1 : 2;
-    return nowMs - this.startedMs > (this.#connecting ? hops * PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
+    const dialMs = (this.target?.relay === undefined ? 1 : 2) * PEER_DIAL_MS;
+    const handshakeMs = (this.challenge.isUsed ? 2 : 1) * PEER_HANDSHAKE_MS;
+    return nowMs - this.startedMs > (this.#connecting ? dialMs : handshakeMs) ? "late" : undefined;
   }
 
   /** Call after `checkTimeouts`. */
@@ -328,30 +333,37 @@ export class PeerStream implements ConnectionHandler {
   }
 
   /**
-   * Sends a small, infrequent control frame from a new buffer. The frame is dropped if the connection applies
-   * backpressure.
+   * Sends a small, infrequent control frame from a new buffer. After the handshake, the frame is dropped if the
+   * connection applies backpressure.
    */
   #send(write: (out: ByteWriter) => void): void {
-    if (this.hasBackpressure) return;
+    if (this.hasBackpressure && this.peer !== undefined) return;
     const out = new ByteWriter();
     if (!this.#preambleSent) writePreamble(out);
     this.#preambleSent = true;
     const start = beginFrame(out);
-    write(out);
+    if (this.peer === undefined) this.challenge.writeSigned(out, write);
+    else write(out);
     endFrame(out, start, this.#env);
-    this.#write(out.view());
+    if (this.hasBackpressure) this.#heldFrame ??= out.view();
+    else this.#write(out.view());
   }
 
   // --- connection events
 
   onOpen(): void {
     this.#connecting = false;
-    this.#owner.onOpen(this);
+    const target = this.target as DialTarget;
+    if (target.skipsChallenge === true || !this.#owner.keyring.opensWithChallenge) this.#owner.onOpen(this);
+    else this.#send((out) => out.bytes(this.challenge.open(target)));
   }
 
   onDrain(): void {
     if (this.#successor !== undefined) return this.#successor.onDrain();
     this.hasBackpressure = false;
+    const held = this.#heldFrame;
+    this.#heldFrame = undefined;
+    if (held !== undefined && !this.#write(held)) return;
     if (this.#backpressureTicks >= BACKPRESSURE_TICKS_MIN) this.#wasActive = true;
     this.#owner.onDrain(this);
   }
@@ -412,7 +424,8 @@ export class PeerStream implements ConnectionHandler {
   }
 
   /** Handles one frame. Returns false if the stream was closed as a result. */
-  #handleFrame(body: Uint8Array): boolean {
+  #handleFrame(frame: Uint8Array): boolean {
+    const body = this.peer === undefined || frame[0] === FRAME_SIGNED ? this.challenge.verify(frame) : frame;
     const kind = body[0] as number;
     if (kind === FRAME_MESSAGES && this.peer !== undefined) {
       this.#receivedMessages = true;
@@ -423,10 +436,17 @@ export class PeerStream implements ConnectionHandler {
     const rest = body.subarray(1);
     if (kind === FRAME_REFUSE) this.#owner.onRefusal(this, readRefusal(rest));
     else if (kind === FRAME_PONG && this.#isOutgoing() && rest.length === 0) this.#onPong();
+    else if (kind === FRAME_CHALLENGE && !this.#helloSeen) this.#onChallenge(body);
     else if (!this.#helloSeen) this.#handleFirstFrame(kind, rest);
     else if (this.peer !== undefined) this.#handleControlFrame(kind, rest);
     else throw unexpectedFrame(kind);
     return !this.closed;
+  }
+
+  #onChallenge(body: Uint8Array): void {
+    if (!this.#isOutgoing()) return this.#send((out) => out.bytes(this.challenge.answer(body)));
+    this.challenge.onReply(body);
+    this.#owner.onOpen(this);
   }
 
   #handleFirstFrame(kind: number, rest: Uint8Array): void {

@@ -7,6 +7,7 @@ import type {
   JoinRequest,
   NodeAddresses,
   NodeInfo,
+  UserInfo,
 } from "../replication/cluster/index.ts";
 
 /** The identity that this node presents to its peers. */
@@ -25,7 +26,21 @@ export interface PeerIdentity {
  * The part of the cluster map that the transport needs: the members, which may include this node, and the permanently
  * removed nodes, which are refused and must shut down.
  */
-export type PeersMap = Pick<ClusterMap, "clusterId" | "nodes" | "membership">;
+export type PeersMap = Pick<ClusterMap, "clusterId" | "version" | "nodes" | "membership" | "users" | "peerSecret">;
+
+/** What a node has, apart from its data directory, to authenticate itself and its peers. */
+export interface PeerCredentials {
+  /** True if the network accepts only peers with a node certificate. */
+  readonly hasCertificates?: boolean;
+  /** The users in the node's settings. */
+  readonly users?: readonly UserInfo[] | undefined;
+  /** Returns a key that is derived from the passwords of these users, if they have any. The first call is slow. */
+  readonly passwordKey?: (() => string) | undefined;
+  /** True if the node takes part in the bootstrap of its cluster with this start. */
+  readonly isFounding?: boolean;
+  /** What may be the cluster's secret. A node tries these while it has not stored one. */
+  readonly otherSecrets?: readonly string[] | undefined;
+}
 
 export interface PeersOptions {
   readonly self: PeerIdentity;
@@ -35,11 +50,12 @@ export interface PeersOptions {
   readonly seeds: readonly string[];
   /** Determines the format level that peers must support. It is raised when a peer requires a higher level. */
   readonly levels: DirectoryLevels;
+  readonly credentials?: PeerCredentials;
   /** Returns the lane of a message, or of its first part. By default, all messages share one lane. */
   readonly laneOf?: (message: Uint8Array) => number;
 }
 
-/** Access to the data directory, used only for the file `peers`. */
+/** Access to the data directory, used only for the files `peers` and `secret`. */
 export type PeersDisk = Pick<Disk, "readFile" | "writeFile">;
 
 export type NodeAddressBook = ReadonlyMap<NodeId, NodeInfo>;
@@ -63,8 +79,13 @@ export interface PeersHandler extends PeerLinksHandler {
   onAddresses?(info: NodeInfo): void;
   /** Returns true once enough peers know this node's directory id for its replicas to vote. The default is false. */
   isBootstrapped?(): boolean;
-  /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
-  onJoinRequest?(joinRequest: JoinRequest, answer: (reply: JoinReply) => void): void;
+  /** Returns true once the node's map has all changes from before its start. The default is false. */
+  hasCurrentMap?(): boolean;
+  /**
+   * A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. `isProven`
+   * is true if the node has proved the cluster's secret or a valid join token.
+   */
+  onJoinRequest?(joinRequest: JoinRequest, answer: (reply: JoinReply) => void, isProven: boolean): void;
   /**
    * The cluster refuses this node, for one of these reasons:
    * - SHERD_DATA_EMPTIED: its data directory was wiped.

@@ -74,8 +74,6 @@ export function resolveSettings(given: Given): Resolved {
   const set = all.filter(({ value }) => value !== undefined).map(({ name, value }) => [name, value]);
   const warnings = [...all.flatMap(secretWarnings), ...all.flatMap(placeholderWarnings)];
   const values = Object.fromEntries(set) as SettingValues;
-  if (given.flags.joinToken !== undefined && values.join === undefined)
-    warnings.push("--join-token has no effect without --join");
   return { command, values, all, warnings };
 }
 

@@ -270,13 +270,6 @@ test("docs/run/configuration.md matches the table", () => {
   );
 });
 
-test("--join-token without an address to join gets a warning", () => {
-  const warningsWith = (environment: Record<string, string>) =>
-    resolveSettings({ command: "node", flags: { joinToken: "t" }, environment }).warnings;
-  expect(warningsWith({})).toEqual(["--join-token has no effect without --join"]);
-  expect(warningsWith({ SHERD_JOIN: "127.0.0.1:7100" })).toEqual([]);
-});
-
 test("the error for an address quotes no password of a URL", () => {
   for (const line of ["host: redis://me:hunter2@db1", 'join: ["me:hunter2@db1:7100"]'])
     expect(refusal(`${line}\n`).join()).toMatch(/^(?!.*hunter2).*"\.\.\.@db1/);

@@ -178,7 +178,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   joinToken: {
     type: "text",
     group: "Cluster",
-    help: "the token from `sherd cluster token`, for the first start of a node that joins; not needed if the node has the cluster file or a TLS certificate for connections between nodes",
+    help: "the token from `sherd cluster token`, for the first start of a new or emptied node; not needed with a TLS certificate for connections between nodes, or with the cluster file if the cluster has no password",
     commands: ["node"],
     defaultText: "none",
     secret: true,

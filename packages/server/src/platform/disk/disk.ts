@@ -191,7 +191,8 @@ class PlatformDisk implements Disk {
 }
 
 function replaceFile(file: string, bytes: Uint8Array): void {
-  writeFileSync(file + TEMP_SUFFIX, bytes);
+  // These files have the cluster's secret and the hashes of passwords.
+  writeFileSync(file + TEMP_SUFFIX, bytes, { mode: 0o600 });
   syncPath(file + TEMP_SUFFIX);
   renameSync(file + TEMP_SUFFIX, file);
   syncPath(dirname(file));

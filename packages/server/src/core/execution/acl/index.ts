@@ -18,7 +18,7 @@ export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
 export { impliedDenials } from "./missing-commands.ts";
 export { hashPasswordModifier, isHarmlessRule, userName } from "./rules.ts";
-export type { Secrets } from "./secrets.ts";
+export { constantTimeEqual, type Secrets } from "./secrets.ts";
 export {
   admitsAnyone,
   changeRules,
@@ -27,6 +27,7 @@ export {
   describeUser,
   enforcedUser,
   hasPasswords,
+  mayAnyoneRun,
   needsNoPassword,
   parseScriptUser,
   parseUser,

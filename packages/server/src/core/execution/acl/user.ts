@@ -203,5 +203,12 @@ export function hasPasswords(list: readonly StoredUser[], configured: readonly S
     .every((user) => !needsNoPassword(user));
 }
 
+/** True if a client without a login may run the command, on a node whose settings have the `configured` users. */
+export function mayAnyoneRun(command: string, list: readonly StoredUser[], configured: readonly StoredUser[]): boolean {
+  const stored = list.find(({ name }) => name === DEFAULT_USER) ?? { name: DEFAULT_USER, rules: DEFAULT_USER_RULES };
+  const user = enforcedUser(stored, configured);
+  return admitsAnyone(user) && commandsOf(command)?.every((spec) => user.commands.has(spec)) === true;
+}
+
 /** True if a client that names this user can run commands without a password. */
 export const needsNoPassword = ({ enabled, nopass, commands }: User): boolean => enabled && nopass && commands.size > 0;

@@ -3,7 +3,7 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import {
   type ClusterMap,
   type CurrentMap,
-  encodeMap,
+  encodeMapWithSecret,
   firstLayoutOf,
   isSuccessorOf,
   layoutOf,
@@ -132,7 +132,7 @@ export class LocalMap implements CurrentMap {
 
   sendTo(node: NodeId): void {
     const map = this.#current;
-    if (this.#encoded?.map !== map) this.#encoded = { map, message: encodeMapMessage(encodeMap(map)) };
+    if (this.#encoded?.map !== map) this.#encoded = { map, message: encodeMapMessage(encodeMapWithSecret(map)) };
     this.#links.send(node, this.#encoded.message.slice());
   }
 

@@ -171,7 +171,8 @@ export class RecoveryAgent implements RecoveryControl {
     if (!isForOrder || !this.#hasNewRecovery(map)) return "the node is not halted for this plan";
     // The lost nodes may have returned since the halt.
     const refusal = this.#whyNotLost(order.lost);
-    if (refusal === undefined) this.#adopt(map);
+    // The plan was made by a client, from maps without the secret.
+    if (refusal === undefined) this.#adopt({ ...map, peerSecret: this.#deps.map.current.peerSecret });
     return refusal;
   }
 

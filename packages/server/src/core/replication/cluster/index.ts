@@ -69,7 +69,7 @@ export {
   metaReplicaCount,
   stayingNodesOf,
 } from "./machines.ts";
-export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
+export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, encodeMapWithSecret, usersVersion } from "./map.ts";
 export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeCoordinator } from "./map-edit.ts";
 export {
   allShardsOf,
@@ -111,6 +111,7 @@ export {
   type StoredParameters,
   wereSetAfter,
 } from "./parameters.ts";
+export { isPeerSecret, isSecretValue, type PeerSecretEdit } from "./peer-secret.ts";
 export { placeGroups } from "./placement.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";

@@ -26,6 +26,8 @@ export interface JoinReply {
   readonly kind: "begin" | "free" | "in" | "later" | "no" | "other";
   readonly cluster: ClusterId;
   readonly detail?: string;
+  /** The cluster's secret, with `in` and `free`, if it has one. */
+  readonly secret?: string;
 }
 
 /**

@@ -7,6 +7,7 @@ import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
 import { isMembership } from "./membership.ts";
 import { isOtherSite } from "./other-site.ts";
 import { areStoredParameters } from "./parameters.ts";
+import { isPeerSecret } from "./peer-secret.ts";
 import { areSettings } from "./settings.ts";
 import type { ClusterMap, ShardInfo } from "./types.ts";
 import { isUserList } from "./users.ts";
@@ -73,6 +74,7 @@ const PARTS: Readonly<Record<string, Check>> = {
   }),
   users: objectWith({ users: optional(objectWith({ version: Number.isSafeInteger, list: isUserList })) }),
   members: objectWith({ membership: optional(isMembership) }),
+  "a secret": objectWith({ peerSecret: optional(isPeerSecret) }),
   mismatches: objectWith({ comparison: optional(isComparisonRecord) }),
   "a demotion": objectWith({ demotedAt: optional(isCount), otherSite: optional(isOtherSite) }),
   settings: objectWith({ settings: optional(areSettings), parameters: optional(areStoredParameters) }),

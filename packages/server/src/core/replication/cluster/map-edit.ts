@@ -18,6 +18,7 @@ import { areSkips, isComparisonRecord } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { isOtherSite, type RespEndpoint } from "./other-site.ts";
 import { areParameterValues, type ParameterValues, withParameters } from "./parameters.ts";
+import { isPeerSecretEdit, type PeerSecretEdit, withPeerSecret } from "./peer-secret.ts";
 import { placeGroups } from "./placement.ts";
 import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
@@ -48,6 +49,8 @@ export interface MapEdit {
   readonly moved?: readonly OwnedSlots[];
   /** Records the progress of the running recovery with this number. An edit with this does nothing else. */
   readonly recovery?: RecoveryProgress;
+  /** It needs format level 10, and no `expected`. An edit with this does nothing else. */
+  readonly peerSecret?: PeerSecretEdit;
   /** Replaces the plan for moving slots. Null removes the plan. */
   readonly reshard?: ReshardPlan | null;
   /** Adds a shard without slots, which gets the next group id and new replica ids. */
@@ -112,6 +115,7 @@ export function editMap(
 ): ClusterMap {
   const { expected, newShard, newShards = [], settings, moved, reshard, lastBackupAtMs, archives } = edit;
   if (edit.recovery !== undefined) return withRecoveryProgress(map, edit.recovery, version);
+  if (edit.peerSecret !== undefined) return withPeerSecret(map, edit.peerSecret, version);
   if (moved !== undefined) {
     const changed = mayOwnSlots(map, moved) ? withMovedSlots(map, moved) : map;
     return changed === map ? map : { ...changed, version };
@@ -201,6 +205,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     archives,
   } = plain as Partial<Record<keyof MapEdit, unknown>>;
   if ("recovery" in plain) return isRecoveryProgress(plain.recovery) ? { recovery: plain.recovery } : undefined;
+  if ("peerSecret" in plain) return isPeerSecretEdit(plain.peerSecret) ? { peerSecret: plain.peerSecret } : undefined;
   if (moved !== undefined) {
     const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;

@@ -27,8 +27,11 @@ export function emptyMap(clusterId: ClusterId): ClusterMap {
   return { clusterId, version: 0, nodes: new Map(), metaReplicas: [], shards: [] };
 }
 
-/** Encodes the map as JSON: people read it in plan files, and it is small and rarely changes. */
-export function encodeMap(map: ClusterMap): Uint8Array {
+/** Encodes the map for a client or an archive, without the cluster's secret. */
+export const encodeMap = (map: ClusterMap): Uint8Array => encodeMapWithSecret({ ...map, peerSecret: undefined });
+
+/** Encodes the map as JSON: people read it in plan files, and it is small and rarely changes. Only nodes may get this. */
+export function encodeMapWithSecret(map: ClusterMap): Uint8Array {
   return utf8Bytes(
     JSON.stringify({
       format: formatOf(map),
@@ -56,6 +59,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       wasStandby: map.wasStandby,
       demotedAt: map.demotedAt,
       otherSite: map.otherSite,
+      peerSecret: map.peerSecret,
     }),
   );
 }
@@ -91,6 +95,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
     shards: plain.shards,
     users,
     membership,
+    ...(plain.peerSecret !== undefined && { peerSecret: plain.peerSecret }),
     ...(format === FORMAT_EDITED && {
       slotlessShards,
       coordinator,

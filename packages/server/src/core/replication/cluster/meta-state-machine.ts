@@ -14,7 +14,7 @@ import {
 import type { Entry } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { decodeAnnouncement } from "./announcement.ts";
-import { announceNode, changeUsers, decodeMap, encodeMap, usersVersion } from "./map.ts";
+import { announceNode, changeUsers, decodeMap, encodeMapWithSecret, usersVersion } from "./map.ts";
 import { decodeMapEdit, editMap, type MapEdit } from "./map-edit.ts";
 import { changeMembers, decodeMembersChange, type MembersChange, membershipOf } from "./membership.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
@@ -31,7 +31,7 @@ export const MAP_CONFLICT = "CONFLICT";
 /** Initial rows of a meta replica that is created at bootstrap. The bootstrap plan is its first map. */
 export function metaSystemRows(plan: ClusterMap): Map<string, Uint8Array> {
   const rows = initialSystemRows(plan.metaReplicas.map((member) => member.replica));
-  rows.set(MAP_ROW, encodeMap(plan));
+  rows.set(MAP_ROW, encodeMapWithSecret(plan));
   return rows;
 }
 
@@ -39,7 +39,7 @@ export function metaSystemRows(plan: ClusterMap): Map<string, Uint8Array> {
  * Initial rows of a meta replica that is added later. It uses its node's map until a snapshot brings the group's map.
  */
 export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
-  return joiningSystemRows().set(MAP_ROW, encodeMap(map));
+  return joiningSystemRows().set(MAP_ROW, encodeMapWithSecret(map));
 }
 
 /**
@@ -112,7 +112,7 @@ export class MetaStateMachine extends KeylessStateMachine {
   saveSystemRows(): void {
     this.applied.write((name, bytes) => this.#keyspace.putSystem(name, bytes));
     this.#level.writeChanges((name, bytes) => this.#keyspace.putSystem(name, bytes));
-    this.#keyspace.putSystem(MAP_ROW, encodeMap(this.#map));
+    this.#keyspace.putSystem(MAP_ROW, encodeMapWithSecret(this.#map));
   }
 }
 

@@ -27,7 +27,7 @@ const JOIN_TOKENS_MAX = 16;
 export interface JoinCredentials {
   /** True if the node's cluster file lists it as an initial node. Such a node can only join to replace a lost node. */
   readonly founder?: boolean;
-  /** True if the node has a certificate from the cluster's certificate authority. */
+  /** True if the node has a certificate from the cluster's certificate authority, or has proved a key. */
   readonly certified: boolean;
   /** The hash of the join token that the node presented. */
   readonly tokenHash: string | undefined;

@@ -1,6 +1,6 @@
 import { failsJsonChecksum, SherdError, withJsonChecksum } from "../../base/index.ts";
 import type { Disk } from "../../env/index.ts";
-import { decodeMap, encodeMap } from "./map.ts";
+import { decodeMap, encodeMapWithSecret } from "./map.ts";
 import type { ClusterMap } from "./types.ts";
 
 export const SAVED_MAP_FILE = "map";
@@ -36,7 +36,7 @@ export class SavedMap {
   onMap(map: ClusterMap): void {
     if (map.membership === undefined && map.slotlessShards === undefined) return;
     if (map.version <= (this.#saved?.version ?? 0)) return;
-    this.#disk.writeFile(SAVED_MAP_FILE, withJsonChecksum(encodeMap(map)));
+    this.#disk.writeFile(SAVED_MAP_FILE, withJsonChecksum(encodeMapWithSecret(map)));
     this.#saved = map;
   }
 }

@@ -139,6 +139,13 @@ export interface JoinToken {
   readonly hash: string;
 }
 
+/** The secret with which the nodes of a cluster authenticate each other. */
+export interface PeerSecret {
+  readonly value: string;
+  /** The members that have not confirmed yet that they have stored it. A node that joins later gets it on admission. */
+  readonly pending: readonly NodeId[];
+}
+
 /** The desired membership, as changed by operators and the controller since bootstrap. */
 export interface Membership {
   /** The cluster id at bootstrap. The first membership change assigns a new id. */
@@ -262,6 +269,8 @@ export interface ClusterMap {
   readonly users?: UserList | undefined;
   /** Undefined until the first membership change. */
   readonly membership?: Membership | undefined;
+  /** It needs format level 10, and must not leave the nodes. `encodeMap` leaves it out. */
+  readonly peerSecret?: PeerSecret | undefined;
 }
 
 /** Provides the cluster map that the node uses. `current` is a new object after each change. */

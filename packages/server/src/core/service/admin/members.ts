@@ -16,7 +16,9 @@ import type { AdminSources } from "./sources.ts";
 export const NODE_NAME_BYTES_MAX = 255;
 /** The lifetime of a join token. It leaves time to copy the token to another host and start the node there. */
 const TOKEN_MS = 24 * 60 * 60 * 1_000;
-const TOKEN_BYTES = 20;
+/** A node tells from the length of a token whether its cluster understands a proof, so that it need not be sent. */
+const TOKEN_BYTES = 32;
+const SENT_TOKEN_BYTES = 20;
 const NOT_UPGRADED = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Changing the number of replicas needs format level 7.").message,
 );
@@ -48,9 +50,8 @@ function changeNodes(
 }
 
 function joinToken({ node, access, serverInfo }: AdminSources): AsyncReply {
-  const token = Array.from(access.secrets.randomBytes(TOKEN_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join(
-    "",
-  );
+  const length = node.map.peerSecret === undefined ? SENT_TOKEN_BYTES : TOKEN_BYTES;
+  const token = Array.from(access.secrets.randomBytes(length), (byte) => byte.toString(16).padStart(2, "0")).join("");
   const nowMs = serverInfo.wallMs();
   const kept = { hash: access.secrets.sha256Hex(utf8Bytes(token)), untilMs: nowMs + TOKEN_MS };
   return change(node, (draft) => addToken(draft, kept, nowMs), bulkText(latin1(utf8Bytes(token))));

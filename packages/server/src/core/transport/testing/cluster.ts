@@ -1,3 +1,4 @@
+import { createHmac } from "node:crypto";
 import {
   bootCounter,
   type ClusterId,
@@ -21,7 +22,7 @@ import {
   type NodeInfo,
   type RecordedLevels,
 } from "../../replication/cluster/index.ts";
-import { openPeers, type Peers, type PeersHandler } from "../index.ts";
+import { openPeers, type PeerCredentials, type Peers, type PeersHandler } from "../index.ts";
 import { MemoryWorld } from "./memory-network.ts";
 
 export const hex = (text: string): string => {
@@ -43,8 +44,9 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
   };
   return {
     monotonicMs: () => 0,
-    wallMs: absent,
+    wallMs: () => 0,
     random32,
+    hmac: (key, bytes) => createHmac("sha256", key).update(bytes).digest(),
     checksum: crc32,
     latin1: absent,
     deflate: absent,
@@ -76,6 +78,9 @@ export class TestNode {
   levels: DirectoryLevels | undefined;
   /** Whether the node has passed the bootstrap barrier with its current directory. */
   isBootstrapped = false;
+  /** Further fields of its cluster map. */
+  mapFields: Partial<ClusterMap> = {};
+  credentials: PeerCredentials = {};
   /** The reason why the cluster refused the node, if it did. */
   refusal: string | undefined;
   /** The events reported to the handler, in order. */
@@ -128,13 +133,14 @@ export class TestNode {
       env,
       this.#cluster.world.bind(host, peerPort),
       disk,
-      { self, map: this.mapOf(members), seeds, levels: this.levels },
+      { self, map: this.mapOf(members), seeds, levels: this.levels, credentials: this.credentials },
       this.#handler(),
     );
   }
 
   mapOf(members: readonly NodeInfo[]): ClusterMap {
-    return { ...emptyMap(this.clusterId), nodes: new Map(members.map((member) => [member.id, member])) };
+    const nodes = new Map(members.map((member) => [member.id, member]));
+    return { ...emptyMap(this.clusterId), nodes, ...this.mapFields };
   }
 
   #levels(): DirectoryLevels {
@@ -179,6 +185,8 @@ export class TestNode {
     const nameOf = (id: NodeId): string => this.#cluster.nodes.find((node) => node.id === id)?.name ?? id;
     return {
       isBootstrapped: () => this.isBootstrapped,
+      hasCurrentMap: () => true,
+      onJoinRequest: (_request, answer) => answer({ kind: "in", cluster: this.clusterId }),
       onMessage: (from, message) => {
         this.messages.push({ from: nameOf(from), bytes: message.slice() });
         this.onMessage?.(from, message);

@@ -50,6 +50,9 @@ export class World {
       monotonicMs: () => this.nowMs,
       wallMs: () => this.nowMs,
       random32: () => 4,
+      hmac: () => {
+        throw new Error("the store signs nothing");
+      },
       checksum: (bytes, seed) => crc32(bytes, seed),
       latin1,
       lz4,

@@ -78,6 +78,9 @@ export class World {
       monotonicMs: () => this.nowMs,
       wallMs: () => this.nowMs,
       random32: () => this.random32(),
+      hmac: () => {
+        throw new Error("the log signs nothing");
+      },
       checksum: crc32,
       latin1,
       deflate: () => {

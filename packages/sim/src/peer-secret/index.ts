@@ -1,0 +1,1 @@
+export { PEER_SECRET, PEER_SECRET_SITUATIONS, playPeerSecret } from "./run.ts";
