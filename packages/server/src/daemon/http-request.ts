@@ -18,6 +18,7 @@ export interface HttpRequest {
 
 export interface HttpReply {
   readonly status: number;
+  readonly headers: IncomingMessage["headers"];
   readonly text: string;
 }
 
@@ -42,5 +43,9 @@ export async function sendHttpRequest(asked: HttpRequest): Promise<HttpReply> {
     length += (part as Buffer).length;
     if (length > replyBytesMax) throw new Error(`the reply is longer than ${replyBytesMax} bytes`);
   }
-  return { status: response.statusCode ?? 0, text: Buffer.concat(parts, length).toString("utf8") };
+  return {
+    status: response.statusCode ?? 0,
+    headers: response.headers,
+    text: Buffer.concat(parts, length).toString("utf8"),
+  };
 }

@@ -4,7 +4,7 @@ import { lstatSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { utf8, utf8Bytes } from "../core/base/index.ts";
 import { mayAnyoneRun, parseUser } from "../core/execution/acl/index.ts";
-import { isSecretValue, type JoinReply } from "../core/replication/cluster/index.ts";
+import { expiryOfJoinToken, type JoinReply } from "../core/replication/cluster/index.ts";
 import {
   type JoinKeys,
   type PeerCredentials,
@@ -38,14 +38,16 @@ export function peerCredentialsOf(config: NodeConfig): PeerCredentials {
 /** Returns the keys for a join request, and the token to send in it. A token of level 10 is proved, and never sent. */
 export function joinCredentialsOf(config: NodeConfig, token: string | undefined): JoinKeys & { token?: string } {
   const { tls, proof, dataDirectory } = config;
-  const isSent = !isSecretValue(token);
-  const sent = isSent ? token : proof;
+  const untilMs = token === undefined ? undefined : expiryOfJoinToken(token);
+  const sent = untilMs === undefined ? token : proof;
   const request = sent === undefined ? {} : { token: sent };
   if (tls?.peers !== undefined) return { ...request, keys: [], expectsProof: false };
   const secrets = secretsBeside(dataDirectory);
   const ofToken = token === undefined || token === proof ? [] : [platformSecrets.sha256Hex(utf8Bytes(token))];
   const ofPasswords = passwordKeyOf(config)?.() ?? [];
-  return { ...request, keys: [secrets, ofToken, ofPasswords].flat(), expectsProof: !isSent || secrets.length > 0 };
+  // An expired token may have stayed in the settings of a node whose cluster needs none.
+  const expectsProof = (untilMs ?? 0) > Date.now() || secrets.length > 0;
+  return { ...request, keys: [secrets, ofToken, ofPasswords].flat(), expectsProof };
 }
 
 /** Durably stores the secret that a member has sent with its admission. */

@@ -1,3 +1,5 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { failsJsonChecksum, latin1Bytes, SherdError, utf8, utf8Bytes, withJsonChecksum } from "../core/base/index.ts";
 import type { Disk } from "../core/env/index.ts";
 import {
@@ -115,6 +117,12 @@ export class SavedUsers {
     this.#disk.writeFile(FILE, withJsonChecksum(utf8Bytes(JSON.stringify({ format: FORMAT, ...users }))));
     this.#saved = users;
   }
+}
+
+/** Returns the users that the node in this directory has last known. Throws if its file is unreadable. */
+export function savedUsersOf(dataDirectory: string): readonly UserInfo[] | undefined {
+  const path = join(dataDirectory, FILE);
+  return existsSync(path) ? decode(readFileSync(path)).list : undefined;
 }
 
 function decode(bytes: Uint8Array): UserList {

@@ -1,6 +1,14 @@
 import { fileURLToPath } from "node:url";
 import { SherdError } from "../../core/base/index.ts";
-import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/agent/index.ts";
+import {
+  AgentGuard,
+  formatAgentAddress,
+  givenAgentSecret,
+  HostAgent,
+  hasPasswordOnHost,
+  openAgentService,
+} from "../../daemon/agent/index.ts";
+import { MACHINE_SECRET_VARIABLE } from "../../daemon/client-variables.ts";
 import { defaultMemoryMib } from "../../daemon/default-budget.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
 import { loopbackNameWarning } from "../../daemon/listen-hosts.ts";
@@ -39,14 +47,16 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   // With --stop-nodes and no certificate to reload, closing the terminal stops everything, as with `sherd start`.
   const stopsOnHangup = options.stopNodes === true && peers === undefined && terminalSignals().includes("SIGHUP");
   if (!stopsOnHangup) reloadOnHangup(tls);
+  const [storage, secret] = [userPath(options.storage), givenAgentSecret()];
   const machine = await HostAgent.open({
-    storage: userPath(options.storage),
+    storage,
     nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
     labels: { machine: values.machine, zone: values.zone },
     environment: (nodes, token, labels) => ({
       // The default comes first, so that an explicit setting overrides it.
       [variableName("memoryMib")]: String(defaultMemoryMib(nodes, values.cacheMib)),
       ...nodeEnvironment(resolved, process.env),
+      [MACHINE_SECRET_VARIABLE]: undefined,
       [variableName("joinToken")]: token,
       [variableName("machine")]: labels.machine,
       [variableName("zone")]: labels.zone,
@@ -59,10 +69,12 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
     const ended = new Promise<boolean>((resolve) => {
       end = resolve;
     });
+    const hasPassword = (): boolean => hasPasswordOnHost(values, machine.directories);
     const service = await openAgentService(machine, {
       host,
       port,
       tls: tls.peers && { identity: tls.peers, clientAuth: "peer" },
+      guard: peers === undefined ? new AgentGuard({ storage, secret, hasPassword }) : undefined,
       print,
       onShutdown: () => end(true),
     });
@@ -99,7 +111,7 @@ const describeEnd = (running: number): string =>
 
 /**
  * Throws SHERD_INSECURE if the agent would be reachable from other hosts without node certificates. A client of the
- * agent can start and stop processes, and certificates are the agent's only form of authentication.
+ * agent can start and stop processes, and the agent's secret does not encrypt the join tokens that it is sent.
  */
 async function checkAgentExposure(host: string, safe: boolean): Promise<void> {
   if (safe || (await isLoopback(host))) return;

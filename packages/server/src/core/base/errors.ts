@@ -144,6 +144,8 @@ export const errorCatalogue = {
   SHERD_MACHINE_UNREACHABLE:
     "Run `sherd machine --storage DIR` on that host, and pass the address and port that it listens on. If it uses TLS, present a node certificate with --ca, --cert and --key (docs/run/machines.md).",
   SHERD_MACHINE_REFUSED: "The host agent did not carry out the request. Correct the reported cause and try again.",
+  SHERD_MACHINE_SECRET:
+    "Run the command on the agent's host, as the agent's account or as root. To control agents from elsewhere without node certificates, give all of them and the command the same SHERD_MACHINE_SECRET, such as the output of `openssl rand -hex 32` (docs/run/machines.md, Access control).",
   SHERD_MACHINE_NO_NODE: "Run `sherd machine list` to see the nodes on a host.",
   SHERD_LOCATION_TAKEN:
     "To add or replace a host of the existing cluster, use `sherd cluster grow` (docs/run/machines.md). For a new cluster, choose another --storage-loc.",

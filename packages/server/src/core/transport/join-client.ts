@@ -14,7 +14,7 @@ export interface JoinKeys {
 }
 
 const NOT_PROVEN =
-  "no node that has replied knows the token or the secret of this node. If its token has expired, `sherd cluster token` creates a new one";
+  "no node that has replied has proved that it knows this node's token or secret. Check the addresses, or create a new token with `sherd cluster token`";
 const NO_KEYS: JoinKeys = { keys: [], expectsProof: false };
 
 /** Sends a join request for a new data directory to several addresses, and collects the replies. */

@@ -10,7 +10,7 @@ import type { PeerCredentials, PeersDisk, PeersHandler, PeersMap, PeersOptions }
 
 /** Why a node is not admitted, and the step that helps. */
 export const NEEDS_TOKEN =
-  "the cluster has a password, so a node with a new directory needs a valid token: run `sherd cluster token`, and start the node with its output in SHERD_JOIN_TOKEN";
+  "the cluster has a password, so a node with a new directory needs a valid token: run `sherd cluster token`, and start the node with its output in SHERD_JOIN_TOKEN (docs/guide/security.md, Nodes without certificates)";
 
 export const NOT_ADVERTISED = "it was reached at another address than the one that it advertises";
 

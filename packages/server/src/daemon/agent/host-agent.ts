@@ -202,6 +202,13 @@ export class HostAgent {
     return this.#all().filter((node) => node.running).length;
   }
 
+  /** The data directories of all nodes on this host. */
+  get directories(): string[] {
+    return [...this.#hosted.values()].flatMap(({ location, nodes }) =>
+      [...nodes.keys()].map((name) => join(location.data, name)),
+    );
+  }
+
   /** Adopts the nodes that are running, and starts the others whose desired state is "running". */
   async startDesired(): Promise<void> {
     const desired = [...this.#hosted.values()].flatMap(({ location, nodes }) =>

@@ -13,6 +13,7 @@
  * - At most one process is started for a data directory. The directory's lock would reject a second one anyway.
  * - Names in requests contain no path separators and do not start with a dot, so nothing outside the storage directory
  *   is touched.
+ * - While a cluster on the host has a password, every request needs a node certificate or the agent's secret.
  * - Data is deleted only on an explicit request.
  *
  * The agent does not know what a node does, and does not change a cluster's membership.
@@ -20,6 +21,7 @@
 export { type AgentAddress, formatAgentAddress, requestAgent } from "./client.ts";
 export { HostAgent } from "./host-agent.ts";
 export type { Joining } from "./location.ts";
+export { hasPasswordOnHost } from "./passwords.ts";
 export { type PlacedNode, placeNodes, shardsStoppedBy } from "./placement.ts";
 export {
   AGENT_PORT_DEFAULT,
@@ -32,4 +34,5 @@ export {
   removalBlocker,
   STATE_PHRASES,
 } from "./protocol.ts";
+export { AgentGuard, givenAgentSecret } from "./secret.ts";
 export { openAgentService } from "./service.ts";

@@ -1,16 +1,17 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { createServer as createHttpServer, request } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { checkClusterFile } from "../../planning/cluster-file.ts";
 import { TlsIdentity, type TlsPort } from "../../platform/tls/index.ts";
 import { type IssuedFiles, TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { sendHttpRequest } from "../http-request.ts";
 import { type AgentAddress, requestAgent } from "./client.ts";
 import { HostAgent } from "./host-agent.ts";
-import { type AgentCalls, REQUEST_BYTES_MAX } from "./protocol.ts";
+import { type AgentCalls, REQUEST_BYTES_MAX, requestSchemas } from "./protocol.ts";
+import { AgentGuard, CHALLENGE_HEADER, type ChallengeReply, Exchange, newNonce, PROOF_HEADER } from "./secret.ts";
 import { openAgentService } from "./service.ts";
 
 const HOST = "127.0.0.1";
@@ -19,7 +20,10 @@ const file = checkClusterFile(
   "the test's cluster",
 );
 
-async function service(tls?: TlsPort): Promise<{ address: AgentAddress; storage: string; said: string[] }> {
+async function service(
+  tls?: TlsPort,
+  guarded?: { secret?: string; hasPassword: boolean },
+): Promise<{ address: AgentAddress; storage: string; said: string[] }> {
   const parent = mkdtempSync(join(tmpdir(), "sherd-service-"));
   const storage = join(parent, "storage");
   const said: string[] = [];
@@ -34,6 +38,7 @@ async function service(tls?: TlsPort): Promise<{ address: AgentAddress; storage:
     host: HOST,
     port: 0,
     tls,
+    guard: guarded && new AgentGuard({ storage, secret: guarded.secret, hasPassword: () => guarded.hasPassword }),
     print: (line) => said.push(line),
     onShutdown: () => {},
   });
@@ -152,4 +157,45 @@ test("with TLS, only clients with a node certificate are accepted", async () => 
   await expect(requestAgent(address, "list", {}, client)).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
   await expect(requestAgent(address, "list", {}, { ca: authority.text })).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
   await expect(requestAgent(address, "list", {})).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
+});
+
+test("once a cluster has a password, requests need the secret, which only the agent's account can read", async () => {
+  const guarded = { hasPassword: false };
+  const { address, storage, said } = await service(undefined, guarded);
+  expect((await post(address, "/list", "{}")).status).toBe(200);
+  guarded.hasPassword = true;
+  for (const call of Object.keys(requestSchemas)) expect((await post(address, `/${call}`, "{}")).status).toBe(401);
+  expect(said).toEqual([]);
+  expect(await requestAgent(address, "list", {})).toMatchObject({ clusters: [] });
+  await expect(requestAgent(address, "stop", { location: "a", name: "b" })).rejects.toThrow("SHERD_MACHINE_NO_NODE");
+  expect(statSync(join(storage, ".secret")).mode & 0o777).toBe(0o600);
+  rmSync(join(storage, ".secret"));
+  await expect(requestAgent(address, "list", {})).rejects.toThrow("SHERD_MACHINE_SECRET");
+});
+
+test("with a given secret, both sides must prove it, and a signature serves one request", async () => {
+  const secret = "s".repeat(32);
+  const { address } = await service(undefined, { secret, hasPassword: false });
+  const impostor = await service();
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await expect(requestAgent(address, "list", {})).rejects.toThrow("SHERD_MACHINE_SECRET");
+  vi.stubEnv("SHERD_MACHINE_SECRET", "x".repeat(32));
+  await expect(requestAgent(address, "list", {})).rejects.toThrow("another secret");
+  vi.stubEnv("SHERD_MACHINE_SECRET", secret);
+  expect(await requestAgent(address, "list", {})).toMatchObject({ clusters: [] });
+  await expect(requestAgent(impostor.address, "shutdown", { nodes: false })).rejects.toThrow("no challenge");
+  expect(impostor.said).toEqual([]);
+
+  const signedList = async (): Promise<Record<string, string>> => {
+    const nonce = newNonce();
+    const reply = await post(address, "/challenge", JSON.stringify({ nonce }));
+    expect(reply.text).not.toContain(secret);
+    const { challenge } = JSON.parse(reply.text) as ChallengeReply;
+    const proof = new Exchange(secret, nonce, challenge).sign("request", "/list", "{}");
+    return { [CHALLENGE_HEADER]: challenge, [PROOF_HEADER]: proof };
+  };
+  const headers = await signedList();
+  for (const status of [200, 401]) expect((await post(address, "/list", "{}", headers)).status).toBe(status);
+  expect((await post(address, "/shutdown", "{}", await signedList())).status).toBe(401);
+  expect((await post(address, "/list", "{ }", await signedList())).status).toBe(401);
 });

@@ -11,10 +11,13 @@ import {
   REQUEST_BYTES_MAX,
   requestSchemas,
 } from "./protocol.ts";
+import { type AgentGuard, CHALLENGE_PATH, challengeRequestSchema, type Exchange, PROOF_HEADER } from "./secret.ts";
 
 type Handlers = {
   readonly [Call in AgentCall]: (args: AgentCalls[Call]["request"]) => Promise<AgentCalls[Call]["reply"]>;
 };
+
+type Send = (status: number, body: object) => void;
 
 /** An invalid request, which gets a 4xx status. */
 class BadRequest extends Error {
@@ -31,6 +34,8 @@ export interface AgentServiceOptions extends ListenOptions {
   readonly print: (line: string) => void;
   /** Called once the reply to `shutdown` has been sent, or its client has disconnected. */
   readonly onShutdown: () => void;
+  /** It is needed unless `tls` authenticates the clients. */
+  readonly guard?: AgentGuard | undefined;
 }
 
 /** The read-only requests. */
@@ -51,28 +56,62 @@ export function openAgentService(machine: HostAgent, options: AgentServiceOption
     shutdown: async ({ nodes }) => ({ stopped: nodes ? await machine.stopAll() : 0 }),
   };
   return openHttp({ ...options, what: "machine", connectionsMax: CONNECTIONS_MAX }, (request, response) => {
-    void handle(handlers, request, options.print).then(
-      ({ call, body }) => {
-        const over = call === "shutdown" ? options.onShutdown : () => {};
-        if (response.destroyed) return over();
-        response.once("close", over);
-        send(response, 200, body);
-      },
-      (error: unknown) => sendError(response, error),
-    );
+    void respond(handlers, request, response, options);
   });
+}
+
+async function respond(
+  handlers: Handlers,
+  request: IncomingMessage,
+  response: ServerResponse,
+  { guard, print, onShutdown }: AgentServiceOptions,
+): Promise<void> {
+  let exchange: Exchange | undefined;
+  const send: Send = (status, body) => {
+    const text = `${JSON.stringify(body)}\n`;
+    const proof = exchange && { [PROOF_HEADER]: exchange.sign("reply", String(status), text) };
+    const type = "application/json; charset=utf-8";
+    response.writeHead(status, { "content-type": type, "cache-control": "no-store", ...proof }).end(text);
+  };
+  try {
+    checkOrigin(request);
+    const [path, text] = [request.url ?? "", await bodyOf(request)];
+    if (guard !== undefined && path === CHALLENGE_PATH) return send(200, challenge(guard, text));
+    exchange = guard?.verify(request.headers, path, text);
+    if (exchange === undefined && guard?.needsProof === true)
+      return send(401, { code: "SHERD_MACHINE_SECRET", detail: "the request is not signed with the agent's secret." });
+    const { call, body } = await handle(handlers, request, text, print);
+    const over = call === "shutdown" ? onShutdown : () => {};
+    if (response.destroyed) return over();
+    response.once("close", over);
+    send(200, body);
+  } catch (error) {
+    sendError(response, send, error);
+  }
+}
+
+function challenge(guard: AgentGuard, text: string): object {
+  const args = challengeRequestSchema.safeParse(parse(text));
+  if (!args.success) throw new BadRequest(400, describeIssues(args.error));
+  try {
+    return guard.challenge(args.data.nonce);
+  } catch (cause) {
+    throw new SherdError("SHERD_MACHINE_SECRET", `its secret cannot be written: ${(cause as Error).message}`, {
+      cause,
+    });
+  }
 }
 
 async function handle(
   handlers: Handlers,
   request: IncomingMessage,
+  text: string,
   print: AgentServiceOptions["print"],
 ): Promise<{ call: AgentCall; body: object }> {
-  checkOrigin(request);
   const call = (request.url ?? "").slice(1) as AgentCall;
   if (!Object.hasOwn(requestSchemas, call))
     throw new BadRequest(404, `known paths: /${Object.keys(requestSchemas).join(" /")}`);
-  const args = requestSchemas[call].safeParse(parse(await bodyOf(request)));
+  const args = requestSchemas[call].safeParse(parse(text));
   if (!args.success) throw new BadRequest(400, describeIssues(args.error));
   if (!READ_ONLY_CALLS.has(call)) {
     const { location = "", name } = args.data as Partial<NodeRef>;
@@ -112,17 +151,12 @@ function parse(text: string): unknown {
   }
 }
 
-function sendError(response: ServerResponse, error: unknown): void {
+function sendError(response: ServerResponse, send: Send, error: unknown): void {
   if (error instanceof BadRequest) {
     // Close the connection, because the rest of the request is not read.
     response.setHeader("connection", "close");
-    return send(response, error.status, { detail: `${error.message}.` });
+    return send(error.status, { detail: `${error.message}.` });
   }
-  if (error instanceof SherdError) return send(response, 409, { code: error.code, detail: error.detail });
-  send(response, 500, { detail: (error as Error).stack ?? String(error) });
-}
-
-function send(response: ServerResponse, status: number, body: object): void {
-  response.writeHead(status, { "content-type": "application/json; charset=utf-8", "cache-control": "no-store" });
-  response.end(`${JSON.stringify(body)}\n`);
+  if (error instanceof SherdError) return send(409, { code: error.code, detail: error.detail });
+  send(500, { detail: (error as Error).stack ?? String(error) });
 }

@@ -3,6 +3,7 @@ import { SherdError } from "../../core/base/index.ts";
 import {
   ACCESS_VARIABLES,
   ARCHIVE_VARIABLE,
+  MACHINE_SECRET_VARIABLE,
   MACHINES_VARIABLE,
   PROXY_VARIABLES,
   UNIT_VARIABLES,
@@ -19,6 +20,7 @@ export const CONFIG_VARIABLE = "SHERD_CONFIG";
 /** The variables that are not settings. Every command accepts them, because commands share shells and pods. */
 export const OTHER_VARIABLES: readonly string[] = [
   CONFIG_VARIABLE,
+  MACHINE_SECRET_VARIABLE,
   MACHINES_VARIABLE,
   URL_VARIABLE,
   ARCHIVE_VARIABLE,

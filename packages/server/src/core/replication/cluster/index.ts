@@ -56,6 +56,7 @@ export {
   mayTakePlannedId,
   wipedNodesMax,
 } from "./join.ts";
+export { expiryOfJoinToken, formatJoinToken } from "./join-token.ts";
 export { type Check, fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
 export {

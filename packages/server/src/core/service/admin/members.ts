@@ -4,6 +4,7 @@ import type { ChangeMembers, NodeApi } from "../../node/index.ts";
 import {
   addToken,
   drainNode,
+  formatJoinToken,
   type MembershipDraft,
   replaceAfter,
   replaceNode,
@@ -16,9 +17,8 @@ import type { AdminSources } from "./sources.ts";
 export const NODE_NAME_BYTES_MAX = 255;
 /** The lifetime of a join token. It leaves time to copy the token to another host and start the node there. */
 const TOKEN_MS = 24 * 60 * 60 * 1_000;
-/** A node tells from the length of a token whether its cluster understands a proof, so that it need not be sent. */
-const TOKEN_BYTES = 32;
-const SENT_TOKEN_BYTES = 20;
+const TOKEN_BYTES = 26;
+const OLD_TOKEN_DIGITS = 40;
 const NOT_UPGRADED = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Changing the number of replicas needs format level 7.").message,
 );
@@ -50,9 +50,12 @@ function changeNodes(
 }
 
 function joinToken({ node, access, serverInfo }: AdminSources): AsyncReply {
-  const length = node.map.peerSecret === undefined ? SENT_TOKEN_BYTES : TOKEN_BYTES;
-  const token = Array.from(access.secrets.randomBytes(length), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const random = Array.from(access.secrets.randomBytes(TOKEN_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join(
+    "",
+  );
   const nowMs = serverInfo.wallMs();
+  const token =
+    node.map.peerSecret === undefined ? random.slice(0, OLD_TOKEN_DIGITS) : formatJoinToken(nowMs + TOKEN_MS, random);
   const kept = { hash: access.secrets.sha256Hex(utf8Bytes(token)), untilMs: nowMs + TOKEN_MS };
   return change(node, (draft) => addToken(draft, kept, nowMs), bulkText(latin1(utf8Bytes(token))));
 }
