@@ -10,6 +10,7 @@ export const MACHINES_VARIABLE = "SHERD_MACHINES";
 
 /** The variables from which the systemd units in `deploy` take further flags. */
 export const UNIT_VARIABLES = ["SHERD_BACKUP_OPTIONS", "SHERD_PROXY_OPTIONS"] as const;
+
 /** The secret that host agents without TLS share with the commands that control them. */
 export const MACHINE_SECRET_VARIABLE = "SHERD_MACHINE_SECRET";
 

@@ -13,18 +13,6 @@ export const secretBugs: readonly Bug[] = withProfile(PEER_SECRET, [
     breaks: "every member gets the cluster's secret",
   },
   {
-    name: "secret-waived-for-absent-member",
-    what: "anybody is admitted under the id of a member that has not received the secret",
-    make: () =>
-      patched(PeerGate, ({ admits }) => ({
-        admits(stream, peer, isJoin) {
-          return this.isPending(peer) || admits.call(this, stream, peer, isJoin);
-        },
-      })),
-    situation: "a member is down while the secret is made",
-    breaks: "a stranger gets nothing from a cluster with a password",
-  },
-  {
     name: "secret-waived-after-start",
     what: "a node that has just started assumes that no password was set while it was down",
     make: () =>

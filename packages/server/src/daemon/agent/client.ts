@@ -97,9 +97,9 @@ async function postSigned(
   throw failure(`the reply (HTTP ${reply.status}) is not signed, so it is unknown whether the request was carried out`);
 }
 
-function jsonOf(text: string): Readonly<Record<string, unknown>> | undefined {
+function jsonOf(text: string): { readonly code?: unknown; readonly detail?: unknown } | undefined {
   try {
-    return JSON.parse(text) as Readonly<Record<string, unknown>>;
+    return JSON.parse(text) as object;
   } catch {
     // The response comes from some other HTTP server.
     return undefined;
