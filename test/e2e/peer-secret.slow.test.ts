@@ -6,6 +6,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { ask, dial } from "../harness/users.ts";
 
 const DEFAULT = { username: "default", password: "a-long-password" };
+const PORTS = ["resp", "cluster", "grpc", "peer", "http"] as const;
 const AUTHORIZATION = `Basic ${btoa(`${DEFAULT.username}:${DEFAULT.password}`)}`;
 
 test("a cluster with a password admits a node with a token or beside a member, but none with only the cluster file", async () => {
@@ -20,14 +21,10 @@ test("a cluster with a password admits a node with a token or beside a member, b
   const { host, peerPort, httpPort } = cluster.firstNode;
   const ports = (await ProcessCluster.plan({ nodes: 1 })).nodes[0] as typeof cluster.firstNode;
   const startElsewhere = (name: string, ...args: string[]): SherdProcess => {
-    const node = new SherdProcess([
-      ...["node", "--supervised", "--cluster", cluster.clusterFile, "--name", name, "--host", host],
-      ...["--data", join(cluster.directory, `host-of-${name}`), "--join", `${host}:${peerPort}`, ...args],
-      ...(["resp", "cluster", "grpc", "peer", "http"] as const).flatMap((port) => [
-        `--${port}-port`,
-        String(ports[`${port}Port`]),
-      ]),
-    ]);
+    const common = ["node", "--supervised", "--cluster", cluster.clusterFile, "--join", `${host}:${peerPort}`];
+    const own = ["--name", name, "--host", host, "--data", join(cluster.directory, `host-of-${name}`)];
+    const portFlags = PORTS.flatMap((port) => [`--${port}-port`, String(ports[`${port}Port`])]);
+    const node = new SherdProcess([...common, ...own, ...portFlags, ...args]);
     onTestFinished(async () => void (await node.signal("SIGKILL")));
     return node;
   };

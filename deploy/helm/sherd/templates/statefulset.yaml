@@ -104,6 +104,12 @@ spec:
             - name: SHERD_PASSWORD
               {{- include "sherd.password" . | nindent 14 }}
             {{- end }}
+            {{- if not .Values.tls.existingSecret }}
+            # Without certificates, a new or emptied pod needs a token to join a cluster that has a password.
+            - name: SHERD_JOIN_TOKEN
+              valueFrom:
+                secretKeyRef: { name: {{ $name }}-join-token, key: token, optional: true }
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

@@ -203,8 +203,11 @@ export class LinkTable {
   onEnd(stream: PeerStream, reason: CloseReason, nowMs: number): Link | undefined {
     const node = stream.target === undefined ? stream.peer?.id : stream.target.expected;
     const link = node === undefined ? undefined : this.#links.get(node);
-    if (link?.incoming === stream) link.remove(stream);
-    else if (link?.outgoing !== stream) return void this.#deps.seeds.failed(stream, nowMs);
+    if (link === undefined || (link.incoming !== stream && link.outgoing !== stream)) {
+      this.#deps.seeds.failed(stream, nowMs);
+      return undefined;
+    }
+    if (link.incoming === stream) link.remove(stream);
     else if (link.outgoingEnded(reason, nowMs)) this.dial(link);
     return link;
   }

@@ -12,7 +12,7 @@ import {
   readClusterFile,
 } from "../../planning/cluster-file.ts";
 import { grantBootstrapPermit } from "../bootstrap-permit.ts";
-import { ensureDirectory, renameDurably, writeFileDurably } from "../durable-file.ts";
+import { ensureDirectory, renameDurably, writePrivateFile } from "../durable-file.ts";
 import { socketText } from "../ports.ts";
 
 const CLUSTER_FILE = "cluster.json";
@@ -228,9 +228,9 @@ export class Location {
 
 /** Only the copy on disk says `begun`. An older agent writes no permit, so a file that is passed on to it must not need one. */
 function writeClusterFile(path: string, file: ClusterFile): void {
-  writeFileDurably(join(path, CLUSTER_FILE), formatClusterFile({ ...file, begun: true }));
+  writePrivateFile(join(path, CLUSTER_FILE), formatClusterFile({ ...file, begun: true }));
 }
 
 function writeNodes(path: string, nodes: readonly NodeEntry[]): void {
-  writeFileDurably(join(path, NODES_FILE), `${JSON.stringify({ format: FORMAT, nodes }, undefined, 2)}\n`);
+  writePrivateFile(join(path, NODES_FILE), `${JSON.stringify({ format: FORMAT, nodes }, undefined, 2)}\n`);
 }
