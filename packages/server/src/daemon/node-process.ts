@@ -12,7 +12,6 @@ import {
   DEFAULT_PORTS,
   joinTokenOf,
   nodeOfFile,
-  PORT_NAMES,
   readClusterFile,
 } from "../planning/cluster-file.ts";
 import { PRESET_IGNORED } from "../planning/preset.ts";
@@ -27,7 +26,7 @@ import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits
 import { chooseListenHosts } from "./listen-hosts.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog } from "./node-log.ts";
-import { socketText, usableListenHost, withFreePorts } from "./ports.ts";
+import { describeAddresses, socketText, usableListenHost, withFreePorts } from "./ports.ts";
 import { followStart, type StartProgress } from "./start-progress.ts";
 import { printError } from "./stderr.ts";
 import { onStopSignals, terminalSignals } from "./stop-signals.ts";
@@ -237,7 +236,7 @@ async function serve(
     lifecycle.listens(node);
     const { listenHost, furtherListenHosts: further = [] } = config;
     const where = further.length === 0 ? "" : `, on ${[listenHost, ...further].join(" and ")}`;
-    lifecycle.inform(`${config.name} listens: ${describe(config.addresses)}${where}`);
+    lifecycle.inform(`${config.name} listens: ${describeAddresses(config.addresses)}${where}`);
     await followStart(node, lifecycle.noteProgress);
   } catch (error) {
     return lifecycle.fatal(error);
@@ -321,12 +320,6 @@ function seedsOf(file: ClusterFile | undefined, options: NodeOptions): string[] 
   const joined = [options.join ?? []].flat().filter((address) => address !== (own && peerAddressOf(own)));
   const all = new Set([...joined, ...options.seeds, ...others.map(peerAddressOf)]);
   return [...all].slice(0, SEEDS_MAX);
-}
-
-function describe(addresses: NodeAddresses): string {
-  return PORT_NAMES.map((which) => `${which.replace("Port", "")} ${socketText(addresses.host, addresses[which])}`).join(
-    ", ",
-  );
 }
 
 /** Handles the signals, shutdown, fatal errors and state reports of one node process. */

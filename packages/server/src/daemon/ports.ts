@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { SherdError } from "../core/base/index.ts";
+import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import { ANY_PORT, type ClusterFile, PORT_NAMES, type PortName } from "../planning/cluster-file.ts";
 
 /** Formats `host:port`, with brackets around an IPv6 address. */
@@ -80,4 +81,10 @@ export function tryListen(host: string, port: number): Promise<NodeJS.ErrnoExcep
     server.once("error", (error) => resolve(error));
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(undefined)));
   });
+}
+
+export function describeAddresses(addresses: NodeAddresses): string {
+  return PORT_NAMES.map((which) => `${which.replace("Port", "")} ${socketText(addresses.host, addresses[which])}`).join(
+    ", ",
+  );
 }

@@ -1,5 +1,6 @@
 import { Glob } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
+import { commandsOf } from "./known-commands.ts";
 import { impliedDenials, isFirstArgumentRule } from "./missing-commands.ts";
 import { Rules } from "./rules.ts";
 
