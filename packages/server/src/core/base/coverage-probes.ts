@@ -206,6 +206,8 @@ export const COVERAGE_PROBES = [
   "pubsub: a silent node's subscribers are not counted",
   "pubsub: a subscription waits for a counting script",
   "pubsub: messages resent",
+  "notifications: events resent",
+  "notifications: missing events are no longer kept",
   "pubsub: publish recorded",
   "pubsub: publish not recorded",
   "tracking: expiry is late",

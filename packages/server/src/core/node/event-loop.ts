@@ -212,7 +212,7 @@ export class EventLoop {
     const { host, hints, keyChanges, pubsub, links } = this.#deps;
     // Leader hints include the map's version and the replicas that lag. The other nodes must act on both at once.
     if (host.takeNewHintsFlag()) hints.send();
-    // This sends the keyspace notifications, and the names of changed keys for CLIENT TRACKING.
+    // This sends the names of changed keys for CLIENT TRACKING.
     keyChanges.endIteration();
     if (pubsub.hasWork) pubsub.endIteration();
     // The client connections write their replies here.

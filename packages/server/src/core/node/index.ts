@@ -68,7 +68,14 @@ export { Node } from "./node.ts";
 export { openNode } from "./open.ts";
 export { CLIENT_QUERY_MS_MAX } from "./peer-clients.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
-export { type LocalSubscribers, MessageReceiver, Publisher, ShardSender, SubscriberCounter } from "./pubsub/index.ts";
+export {
+  EventReceiver,
+  type LocalSubscribers,
+  MessageReceiver,
+  Publisher,
+  ShardSender,
+  SubscriberCounter,
+} from "./pubsub/index.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { CertificateStatus } from "./status/certificates.ts";
 export type { LatencySource } from "./status/collector.ts";

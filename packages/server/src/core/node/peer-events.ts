@@ -9,6 +9,7 @@ import type { BusyNodes, Elections, LeaderHints, Leadership } from "../replicati
 import {
   decodeMessage,
   type KeyChangeMessage,
+  type KeyEventMessage,
   MessageTag,
   type NumberedMessage,
   type PeerMessage,
@@ -74,6 +75,7 @@ export interface PeerEventsDependencies {
 /** The messages that concern this node's connections instead of its replicas. */
 type MessageForClients =
   | KeyChangeMessage
+  | KeyEventMessage
   | NumberedMessage
   | Extract<PeerMessage, { tag: typeof MessageTag.writeBudgets }>
   | Extract<
@@ -143,6 +145,7 @@ export class PeerEvents implements PeerLinksHandler {
     this.#deps.elections.linkDown(node);
     this.#deps.busyNodes.linkDown(node);
     this.#deps.keyChanges.receiver.onLinkDown(node);
+    this.#deps.pubsub.events.linkDown(node);
     upgrade.linkDown(node);
     this.#deps.repeatedAppends.onLinkDown(node);
     this.#deps.fullLinks.onLinkDown(node);
@@ -278,8 +281,13 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.feedPoll:
       case MessageTag.feedStatus:
       case MessageTag.changes:
-      case MessageTag.keyEvents:
         return deps.keyChanges.receive(from, message);
+      case MessageTag.keyEvents:
+        return deps.pubsub.events.receiveUnchecked(message.events);
+      case MessageTag.shardEvents:
+      case MessageTag.resendEvents:
+      case MessageTag.readEvents:
+        return deps.pubsub.events.receive(from, message);
       default:
         return unreachable(message);
     }

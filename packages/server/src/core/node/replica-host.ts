@@ -57,7 +57,6 @@ import type { LocalMap } from "./cluster-map/local-map.ts";
 import { mapEventsOf } from "./cluster-map/map-events.ts";
 import type { DataSize } from "./data-size/data-size.ts";
 import type { HistoryGuard } from "./history-guard.ts";
-import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
 import { PersistQueue } from "./persist-queue.ts";
 import type { NumberedPubSub } from "./pubsub/index.ts";
@@ -101,7 +100,6 @@ interface HostDependencies {
   readonly broadcast: Broadcast;
   readonly pubsub: NumberedPubSub;
   readonly comparison: ReplicaComparison;
-  readonly keyChanges: KeyChangeLinks;
   readonly eviction: EvictionServices;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   readonly onLeaderChange: (group: GroupId) => void;
@@ -337,7 +335,7 @@ export class ReplicaHost implements HostingNode {
       isTracing: () => routing.isTracing,
       meter: this.meter,
       exceptions: this.exceptions,
-      events: this.#deps.keyChanges.events,
+      events: this.#deps.pubsub.events,
     };
   }
 

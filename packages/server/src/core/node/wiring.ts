@@ -176,7 +176,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     numbers,
     broadcast,
     leaderEvents: new LeaderEvents({ name: self.name, env, map, replicas }),
-    keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, streams, broadcast }),
+    keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, numbers, streams }),
     dataSize: new DataSize({ self: self.id, env, links, map, replicas }),
     history: new HistoryGuard(options, { map, links, replicas }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),

@@ -134,9 +134,16 @@ export {
 } from "./machinery/arguments/validate.ts";
 export { eventClassesOf, normalizeEventSetting } from "./machinery/events/classes.ts";
 export { EXPIRED_FIELDS } from "./machinery/events/collection-rules.ts";
+export {
+  isBefore,
+  LOSS_MARK,
+  nextEventPosition,
+  positionAfter,
+  withLossMark,
+} from "./machinery/events/positions.ts";
 export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, recorderFor, runCommand } from "./machinery/events/recorder.ts";
 export { EVICTS, NO_EVENTS } from "./machinery/events/rules.ts";
-export type { EventSink, KeyEvent, Presence } from "./machinery/events/types.ts";
+export type { EventPlace, EventPosition, EventSink, KeyEvent, Presence } from "./machinery/events/types.ts";
 export * as level1 from "./machinery/level-1/index.ts";
 export { readsValues, valueKeysOf } from "./machinery/limits/costs.ts";
 export { isKnownToGrowData, mayGrowData, OOM } from "./machinery/limits/data-size.ts";

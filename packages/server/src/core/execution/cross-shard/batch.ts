@@ -5,6 +5,7 @@ import {
   type Level,
   META_GROUP,
   MIB,
+  rulesAt,
   twoPhaseCommitWorkOf,
   withMultiSlotFlag,
 } from "../../base/index.ts";
@@ -29,6 +30,7 @@ import {
   runCommand,
   SET_FENCE,
   suspensionSteps,
+  withLossMark,
 } from "../commands/index.ts";
 import { ScriptClock, type ScriptDependencies, type ScriptEffect, ShardScripts } from "../scripting/index.ts";
 import {
@@ -382,7 +384,7 @@ export class CrossShardBatch {
     return {
       reply,
       effects,
-      events: events?.list,
+      events: events && withLossMark(events.list, rulesAt(this.context.level).checksKeyEvents ? events.dropped : 0),
       keyHits: hasReads ? this.context.keyHits : 0,
       keyMisses: hasReads ? this.context.keyMisses : 0,
       growingShards: running.addsData ? [...running.writtenShards] : NO_SHARDS,

@@ -85,6 +85,7 @@ export function loadState(
   };
   if (limits.paging !== undefined) state.context.pages.level3Paging = limits.paging;
   state.context.pages.ownership = ownership;
-  state.context.notifier = new KeyNotifier(dependencies?.events);
+  const sink = dependencies?.events;
+  state.context.notifier = new KeyNotifier(sink && { sink, group: keyspace.group, applied: state.applied, level });
   return state;
 }

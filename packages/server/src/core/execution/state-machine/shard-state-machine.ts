@@ -2,7 +2,7 @@ import { type Index, type Level, rulesAt, SherdError } from "../../base/index.ts
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { type Keyspace, type MeasuredSize, type RowToFetch } from "../../storage/store/index.ts";
-import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
+import { ABORTED, type CommandSpec, type EventPosition, type Reply } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { type AppliedState } from "./applied.ts";
 import { type ApplyResult, ENTRY_APPLIED, SUSPENDED, YIELDED } from "./apply-result.ts";
@@ -138,6 +138,10 @@ export class ShardStateMachine implements StateMachine {
     return this.#features.messages.last;
   }
 
+  get eventsEnd(): EventPosition | undefined {
+    return this.#state.context.notifier.end;
+  }
+
   get allowsLeases(): boolean {
     return this.#features.leases.areAllowed;
   }
@@ -231,8 +235,7 @@ export class ShardStateMachine implements StateMachine {
     const { applied, context } = this.#state;
     this.#mayBlock = mayBlock && rulesAt(this.level).appliesCommandByCommand;
     if (this.#openIndex !== entry.index) this.#openEntry(entry);
-    // `replies` is defined only on the replica that has proposed the entry. Only that replica sends the entry's
-    // keyspace notifications, so that subscribers do not get one copy per replica.
+    // `replies` is defined only on the replica that has proposed the entry.
     context.notifier.isProposer = replies !== undefined;
     this.#runner.transactions.shouldYield = shouldYield;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);

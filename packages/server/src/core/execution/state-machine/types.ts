@@ -2,7 +2,7 @@ import { type DatabaseSet, type Level, type Paging, type Slot } from "../../base
 import type { Entry } from "../../raft/index.ts";
 import { type MeasuredSize, type RowToFetch } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
-import type { ABORTED, CommandSpec, Reply, WriteFence } from "../commands/index.ts";
+import type { ABORTED, CommandSpec, EventPosition, Reply, WriteFence } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ApplyResult } from "./apply-result.ts";
 import type { RestartTracker } from "./cache-misses/restart-tracker.ts";
@@ -178,6 +178,11 @@ export interface StateMachine {
   readonly allowsLeases?: boolean;
   /** The number of the last pub/sub message in the applied entries. The meta group has none. */
   readonly lastMessage?: number;
+  /**
+   * The position after the last keyspace event that this object has applied, or the position at which it was loaded. It
+   * is undefined below format level 10.
+   */
+  readonly eventsEnd?: EventPosition | undefined;
   /** Only shards have this. */
   readonly fence?: { readonly current: WriteFence | undefined };
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */

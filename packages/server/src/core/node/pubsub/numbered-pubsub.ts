@@ -14,6 +14,7 @@ import type { Replica, ReplyGate } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import { type Broadcast, PUBLISHED_QUEUE_BYTES_MAX } from "../broadcast.ts";
 import type { PeerClients } from "../peer-clients.ts";
+import { KeyspaceEvents, type KeyspaceEventsDependencies } from "./events/keyspace-events.ts";
 import { HeldConfirmations } from "./held-confirmations.ts";
 import { HeldReplies } from "./held-replies.ts";
 import { type Confirmation, type PublishCompletion, Publisher, type PublisherDependencies } from "./publisher.ts";
@@ -31,11 +32,12 @@ const NO_SUBSCRIBERS: LocalSubscribers = {
   countOf: () => 0,
   hold: { begin: () => {}, end: () => {} },
   closeAll: () => {},
+  ofEvents: { isEmpty: true, closeAll: () => {}, closeForMisses: () => {} },
 };
 
-interface Dependencies extends PublisherDependencies {
+interface Dependencies extends PublisherDependencies, Pick<KeyspaceEventsDependencies, "warnings"> {
   readonly env: PublisherDependencies["env"] & Pick<Env, "monotonicMs">;
-  readonly links: Pick<PeerLinks, "send" | "queuedBytes">;
+  readonly links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued" | "isUp">;
   readonly map: { readonly current: ClusterMap; onChange(listener: () => void): void };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly broadcast: Broadcast;
@@ -51,6 +53,7 @@ export type NumberedPubSubApi = Pick<
 /** Connects the parts of this folder to each other, to the links and to the event loop. */
 export class NumberedPubSub {
   readonly shards: ShardSender;
+  readonly events: KeyspaceEvents;
   readonly counter: SubscriberCounter;
   readonly #replies: HeldReplies;
   readonly #confirmations: HeldConfirmations = new HeldConfirmations();
@@ -67,6 +70,7 @@ export class NumberedPubSub {
     const { self, links, map, replicas, broadcast } = deps;
     this.#deps = deps;
     this.#publisher = new Publisher(deps);
+    this.events = new KeyspaceEvents(deps, () => this.#subscribers);
     this.counter = new SubscriberCounter({ ...deps, subscribers: () => this.#subscribers });
     this.#replies = new HeldReplies((done) => this.#publisher.roundTrip(done));
     this.#receiver = new MessageReceiver({
@@ -164,20 +168,27 @@ export class NumberedPubSub {
   linkUp(node: NodeId): void {
     const { position } = this.#publisher;
     if (position !== undefined) this.#send(node, position);
-    if (this.#isNumbered) this.shards.report([node]);
+    this.#reportTo([node]);
   }
 
   report(): void {
-    if (this.#isNumbered) this.shards.report(this.#deps.map.current.nodes.keys());
+    this.#reportTo([...this.#deps.map.current.nodes.keys()]);
+  }
+
+  /** The events come first, so that a node which still hears from a leader has had its report on them too. */
+  #reportTo(nodes: readonly NodeId[]): void {
+    this.events.report(nodes);
+    if (this.#isNumbered) this.shards.report(nodes);
   }
 
   get hasWork(): boolean {
-    if (!this.#confirmations.isEmpty) return true;
+    if (!this.#confirmations.isEmpty || this.events.hasWork) return true;
     return this.shards.hasNewLeaders || this.#replies.isWaitingForRound || this.#publisher.hasTransactions;
   }
 
   endIteration(): void {
-    if (this.shards.takeNewLeaders()) this.report();
+    this.events.endIteration();
+    if (this.shards.takeNewLeaders(this.events.classes !== "")) this.report();
     if (!this.#confirmations.isEmpty)
       this.#confirmations.release(this.#deps.env.monotonicMs(), this.#subscribers.backlog.isBehind);
     this.#replies.endIteration();
@@ -187,6 +198,7 @@ export class NumberedPubSub {
   tick(nowMs: number): void {
     this.shards.tick(nowMs);
     if (this.#isNumbered) this.#receiver.tick(nowMs, this.#groups);
+    this.events.tick(nowMs, this.#receiver.awakeMs);
   }
 
   get #isNumbered(): boolean {
@@ -204,6 +216,7 @@ export class NumberedPubSub {
   #onMap(): void {
     const map = this.#deps.map.current;
     this.#groups = placementsOf(map).flatMap(({ group }) => (group === META_GROUP ? [] : [group]));
+    this.events.onMap(this.#groups);
     if (this.#isMember || !map.nodes.has(this.#deps.self)) return;
     this.#isMember = true;
     this.#receiver.closeSubscribers("the subscribers came before this node had joined the cluster");

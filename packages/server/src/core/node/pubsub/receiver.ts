@@ -4,6 +4,7 @@ import type { ShardMessage } from "../../execution/scripting/index.ts";
 import type { NodePublished, ShardPosition, ShardPublished } from "../../replication/messages/index.ts";
 import type { Broadcast } from "../broadcast.ts";
 import { QUIESCENT_TICK_INTERVAL } from "../tick-schedule.ts";
+import type { EventSubscribers } from "./events/types.ts";
 
 /** A message is given up when its source has delivered nothing for this long, although the message is known to exist. */
 export const MISSING_MS_MAX = 3_000;
@@ -21,6 +22,7 @@ export interface LocalSubscribers {
   /** Keeps the subscriptions from changing while a script relies on their counts. */
   readonly hold: { begin(): void; end(): void };
   closeAll(why: string): void;
+  readonly ofEvents: EventSubscribers;
 }
 
 interface Source {
@@ -54,6 +56,10 @@ export class MessageReceiver {
 
   constructor(deps: ReceiverDependencies) {
     this.#deps = deps;
+  }
+
+  get awakeMs(): number {
+    return this.#nowMs;
   }
 
   /** Returns the number of deliveries. A process resends nothing, so a gap is a loss at once. */

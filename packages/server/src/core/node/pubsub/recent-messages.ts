@@ -9,31 +9,32 @@ const RECENT_MS_MAX: number = GROUP_SILENCE_MS_MAX + MISSING_MS_MAX;
 const OVERHEAD_BYTES = 320;
 const EVICTED_BYTES = 64 * 1024;
 
-interface RecentMessage {
-  readonly number: number;
+interface RecentMessage<Label> {
+  readonly label: Label;
   readonly bytes: Uint8Array;
   readonly addedMs: number;
-  next: RecentMessage | undefined;
+  next: RecentMessage<Label> | undefined;
 }
 
 /** One group's messages, oldest first. It is never empty. */
-interface Queue {
-  first: RecentMessage;
-  last: RecentMessage;
+interface Queue<Label> {
+  first: RecentMessage<Label>;
+  last: RecentMessage<Label>;
   bytes: number;
 }
 
 /**
  * The encoded messages that this node's replicas have applied last. Any replica may be the next leader. The group with
  * the most bytes loses its oldest first, so a busy group does not evict those that a quiet one needs after its election.
+ * A label says where a message belongs in its group's sequence.
  */
-export class RecentMessages {
-  readonly #queues: Map<GroupId, Queue> = new Map();
+export class RecentMessages<Label> {
+  readonly #queues: Map<GroupId, Queue<Label>> = new Map();
   #bytes = 0;
   #nowMs = 0;
 
-  add(group: GroupId, number: number, bytes: Uint8Array): void {
-    const message = { number, bytes, addedMs: this.#nowMs, next: undefined };
+  add(group: GroupId, label: Label, bytes: Uint8Array): void {
+    const message = { label, bytes, addedMs: this.#nowMs, next: undefined };
     const size = bytes.length + OVERHEAD_BYTES;
     const queue = this.#queues.get(group);
     if (queue === undefined) this.#queues.set(group, { first: message, last: message, bytes: size });
@@ -46,17 +47,21 @@ export class RecentMessages {
     while (this.#bytes > RECENT_BYTES_MAX) this.#evictFromLargest();
   }
 
-  /** Returns the group's consecutive messages from `number` on, up to the one that reaches `bytesMax`. */
-  from(group: GroupId, number: number, bytesMax: number): Uint8Array[] {
-    const found: Uint8Array[] = [];
+  /** Returns the group's messages that are wanted, up to the one that reaches `bytesMax`. */
+  matching(
+    group: GroupId,
+    isWanted: (label: Label, found: number) => boolean,
+    bytesMax: number,
+  ): Pick<RecentMessage<Label>, "label" | "bytes">[] {
+    const found: RecentMessage<Label>[] = [];
     let bytes = 0;
     for (
       let message = this.#queues.get(group)?.first;
       message !== undefined && bytes < bytesMax;
       message = message.next
     ) {
-      if (message.number !== number + found.length) continue;
-      found.push(message.bytes);
+      if (!isWanted(message.label, found.length)) continue;
+      found.push(message);
       bytes += message.bytes.length;
     }
     return found;
@@ -76,7 +81,7 @@ export class RecentMessages {
     while (queue.bytes > untilBytes && queue.first !== queue.last);
   }
 
-  #dropFirst(group: GroupId, queue: Queue): void {
+  #dropFirst(group: GroupId, queue: Queue<Label>): void {
     const { bytes, next } = queue.first;
     this.#bytes -= bytes.length + OVERHEAD_BYTES;
     queue.bytes -= bytes.length + OVERHEAD_BYTES;

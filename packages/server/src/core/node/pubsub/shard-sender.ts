@@ -17,13 +17,13 @@ interface ShardSenderDependencies {
 }
 
 /** A leader that has applied an entry of its own term has every committed message, and replays no old ones. */
-const isCurrentLeader = ({ leads, stateMachine, term }: Replica): boolean =>
+export const isCurrentLeader = ({ leads, stateMachine, term }: Replica): boolean =>
   leads && stateMachine.applied.term === term;
 
 /** Sends the messages of the groups that this node leads, says how far each group has got, and resends on request. */
 export class ShardSender {
   readonly #deps: ShardSenderDependencies;
-  readonly #recent = new RecentMessages();
+  readonly #recent = new RecentMessages<number>();
   /** The replicas that have become leaders, and have not reported yet. */
   readonly #newLeaders = new Set<Replica>();
 
@@ -49,12 +49,12 @@ export class ShardSender {
   }
 
   /** Returns true if a new leader has caught up, and should report the messages that its predecessor may not have sent. */
-  takeNewLeaders(): boolean {
+  takeNewLeaders(mayHaveEvents: boolean): boolean {
     let hasMessages = false;
     for (const replica of this.#newLeaders) {
       if (replica.leads && !isCurrentLeader(replica)) continue;
       this.#newLeaders.delete(replica);
-      hasMessages ||= replica.leads && (replica.stateMachine.lastMessage ?? 0) > 0;
+      hasMessages ||= replica.leads && (mayHaveEvents || (replica.stateMachine.lastMessage ?? 0) > 0);
     }
     return hasMessages;
   }
@@ -77,8 +77,8 @@ export class ShardSender {
     const last = this.#deps.replicas.get(group)?.stateMachine.lastMessage;
     if (last === undefined || last < from || this.#deps.queuedBytes(to) > RESEND_BYTES_MAX) return;
     coverageProbe("pubsub: messages resent");
-    const messages = this.#recent.from(group, from, RESEND_BYTES_MAX);
-    for (const message of messages) this.#deps.send(to, message);
+    const messages = this.#recent.matching(group, (number, found) => number === from + found, RESEND_BYTES_MAX);
+    for (const { bytes } of messages) this.#deps.send(to, bytes);
     if (from + messages.length > last) return;
     const positions = [{ group, number: last, isFinal: messages.length === 0 }];
     this.#deps.send(to, encodeNumbered({ tag: MessageTag.shardPositions, positions }));

@@ -1,5 +1,5 @@
-import { COORDINATED_MS_MAX, coverageProbe, type GroupId } from "../../base/index.ts";
-import type { ErrorReply, Reply, SubscriberQuery } from "../../execution/commands/index.ts";
+import { COORDINATED_MS_MAX, coverageProbe, type GroupId, rulesAt } from "../../base/index.ts";
+import { type ErrorReply, LOSS_MARK, type Reply, type SubscriberQuery } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
   BatchFetches,
@@ -386,13 +386,14 @@ export class BatchAttempt {
     return true;
   }
 
-  /** Encodes a `prepare`. Its keyspace notifications are dropped if they would make the message too large. */
+  /** Encodes a `prepare`. Its keyspace notifications are replaced by a mark if they would make the message too large. */
   #encodePrepare(prepare: Prepare): Uint8Array {
     const bytes = PREPARE_CODEC.encode(prepare);
     const { events = [], ...changes } = prepare.changes;
     if (bytes.length <= MESSAGE_BYTES_MAX || events.length === 0) return bytes;
     this.#deps.scripts.events?.send([], events.length);
-    return PREPARE_CODEC.encode({ ...prepare, changes });
+    const mark = rulesAt(this.#deps.currentLevel()).checksKeyEvents ? [LOSS_MARK] : undefined;
+    return PREPARE_CODEC.encode({ ...prepare, changes: { ...changes, events: mark } });
   }
 
   /** Sends each shard its part of the batch, and collects the votes. */

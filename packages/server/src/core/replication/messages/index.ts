@@ -14,6 +14,7 @@ export { type DiskReport, type DiskState, encodeDiskReport, isDiskStall } from "
 export * from "./forward.ts";
 export { encodeHistory, encodeHistoryRequest, type HistoryReport } from "./history.ts";
 export * from "./key-changes.ts";
+export * from "./key-events.ts";
 export { laneOf, URGENT_LANE } from "./lanes.ts";
 export { encodeLinkReport, type LinkReport } from "./link-report.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";

@@ -42,6 +42,8 @@ export function laneOf(message: Uint8Array): number {
     case MessageTag.shardPositions:
     case MessageTag.clientQuery:
     case MessageTag.keyEvents:
+    case MessageTag.shardEvents:
+    case MessageTag.readEvents:
       return MessageTag.published;
     // A status names the last message of changes, so it must not overtake that.
     case MessageTag.feedStatus:

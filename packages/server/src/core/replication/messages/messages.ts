@@ -29,6 +29,7 @@ import { type DiskReport, decodeDiskReport } from "./disk-report.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeHistory, type HistoryReport } from "./history.ts";
 import { decodeKeyChangeMessage, isKeyChangeTag, type KeyChangeMessage } from "./key-changes.ts";
+import { decodeKeyEventMessage, isKeyEventTag, type KeyEventMessage } from "./key-events.ts";
 import { decodeLinkReport, type LinkReport } from "./link-report.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeNumbered, isNumberedTag, type NumberedMessage } from "./numbered.ts";
@@ -108,6 +109,7 @@ export interface Published {
 /** A decoded message. */
 export type PeerMessage =
   | KeyChangeMessage
+  | KeyEventMessage
   | NumberedMessage
   | { readonly tag: typeof MessageTag.raft; readonly group: GroupId; readonly message: Uint8Array }
   | {
@@ -212,6 +214,7 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, part: decodeMessagePart(input) };
     default:
       if (isKeyChangeTag(tag)) return decodeKeyChangeMessage(tag, input);
+      if (isKeyEventTag(tag)) return decodeKeyEventMessage(tag, input);
       if (isNumberedTag(tag)) return decodeNumbered(tag, input);
       throw new RangeError(`message of kind ${tag}`);
   }

@@ -10,6 +10,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { LocalSubscribers, NodeApi } from "../../node/index.ts";
 import { DeliveryBacklog } from "./delivery-backlog.ts";
+import { mayGetEvents, mayGetMisses } from "./event-channels.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage, pushOf } from "./pushed-message.ts";
 import { Audience, type Subscriber, type SubscriptionKind } from "./subscriber.ts";
@@ -67,6 +68,7 @@ export class PubSub implements LocalSubscribers {
   /** The clients whose next message waits because the node is behind with its deliveries. */
   readonly publishers: WaitingClients = new WaitingClients();
   readonly hold: SubscriptionHold;
+  readonly ofEvents: LocalSubscribers["ofEvents"];
   readonly #node: NodeApi;
   /**
    * The keys of the channel maps come from `mapKeyOf`, which keeps very long names from colliding. Patterns do not need
@@ -75,6 +77,8 @@ export class PubSub implements LocalSubscribers {
   readonly #channels: Map<string, Audience> = new Map();
   readonly #patterns: Map<string, Pattern> = new Map();
   readonly #shardChannels: Map<string, Audience> = new Map();
+  /** The audiences that could get keyspace events, and for each whether that includes `keymiss`. */
+  readonly #eventAudiences: Map<Audience, boolean> = new Map();
   /** The memory of all subscriptions. */
   #bytes = 0;
   /** The worst-case cost of matching one message against all patterns. */
@@ -86,6 +90,18 @@ export class PubSub implements LocalSubscribers {
     this.backlog = new DeliveryBacklog(node, outputBytes, nowMs);
     this.backlog.onRoundEnd(() => this.publishers.releaseAll());
     this.hold = new SubscriptionHold(nowMs);
+    const audiences = this.#eventAudiences;
+    this.ofEvents = {
+      get isEmpty() {
+        return audiences.size === 0;
+      },
+      closeAll: (why) => this.#close([...audiences.keys()], why),
+      closeForMisses: (why) =>
+        this.#close(
+          [...audiences.keys()].filter((audience) => audiences.get(audience)),
+          why,
+        ),
+    };
     node.pubsub.attach(this);
     this.unread = new SubscriberOutputLimits(node, outputBytes);
     node.onPublished(({ sharded, channel, message }) => this.#deliver(sharded, channel, message));
@@ -105,7 +121,11 @@ export class PubSub implements LocalSubscribers {
   closeAll(why: string): void {
     const sets = [...this.#channels.values(), ...this.#shardChannels.values()];
     for (const { audience } of this.#patterns.values()) sets.push(audience);
-    const all = new Set(sets.flatMap(({ members }) => [...members]));
+    this.#close(sets, why);
+  }
+
+  #close(audiences: readonly Audience[], why: string): void {
+    const all = new Set(audiences.flatMap(({ members }) => [...members]));
     if (all.size === 0) return;
     const message = "subscribers were closed, because they may have missed messages";
     this.#node.warnRateLimited("missed messages", message, { subscribers: all.size, why });
@@ -196,7 +216,9 @@ export class PubSub implements LocalSubscribers {
     const audience = map.get(mapKey);
     assert(audience !== undefined, "a subscriber is listed under each of its subscriptions");
     this.backlog.leave(subscriber.receiver, audience);
-    if (audience.members.size === 0) map.delete(mapKey);
+    if (audience.members.size > 0) return;
+    map.delete(mapKey);
+    this.#eventAudiences.delete(audience);
   }
 
   /** Ends all subscriptions of a connection, on RESET or disconnect. */
@@ -214,6 +236,7 @@ export class PubSub implements LocalSubscribers {
     if (audience === undefined) {
       audience = new Audience();
       map.set(mapKey, audience);
+      if (kind === "channel" && mayGetEvents(name)) this.#eventAudiences.set(audience, mayGetMisses(name));
     }
     return audience;
   }
@@ -224,6 +247,8 @@ export class PubSub implements LocalSubscribers {
       pattern = { glob: new Glob(name), bytes: latin1Bytes(name), audience: new Audience() };
       this.#patterns.set(name, pattern);
       this.#patternSteps += stepsOf(name, pattern.glob);
+      if (mayGetEvents(name, pattern.glob))
+        this.#eventAudiences.set(pattern.audience, mayGetMisses(name, pattern.glob));
     }
     return pattern;
   }
@@ -234,6 +259,7 @@ export class PubSub implements LocalSubscribers {
     this.backlog.leave(subscriber.receiver, pattern.audience);
     if (pattern.audience.members.size > 0) return;
     this.#patterns.delete(name);
+    this.#eventAudiences.delete(pattern.audience);
     this.#patternSteps -= stepsOf(name, pattern.glob);
   }
 

@@ -179,7 +179,7 @@ export class ShardReader implements StateReader {
     const { statistics, context, scripts, onScriptEffect } = this.#state;
     statistics.hits += context.keyHits;
     statistics.misses += context.keyMisses;
-    context.notifier.send(context);
+    context.notifier.endRead(context);
     if (scripts.ran) for (const effect of scripts.effects) onScriptEffect?.(effect);
   }
 

@@ -43,8 +43,8 @@ export function runCommand(
 }
 
 /**
- * Collects the keyspace events of one command, transaction or script. Only one replica records them, so nothing here
- * may charge the command or change what it does.
+ * Collects the keyspace events of one command, transaction or script. Replicas may differ in what they record, so
+ * nothing here may charge the command or change what it does.
  */
 export class KeyEvents implements EventRecorder {
   readonly list: KeyEvent[] = [];

@@ -1,4 +1,4 @@
-import type { Slot } from "../../../../base/index.ts";
+import type { GroupId, Slot } from "../../../../base/index.ts";
 import type { Reply } from "../replies/reply-types.ts";
 import type { EventClass, EventName } from "./classes.ts";
 
@@ -55,12 +55,36 @@ export interface EventRecorder {
   append(nested: EventRecorder): void;
 }
 
+/**
+ * A place in the sequence of a shard's keyspace events. It follows from the log, so all replicas agree on it without
+ * storing anything.
+ */
+export interface EventPosition {
+  /** The index of an entry. */
+  readonly index: number;
+  /** The command's position in that entry times 2^32, plus the number of the command's earlier events. */
+  readonly offset: number;
+}
+
+/** Says where in a shard's log some events belong. */
+export interface EventPlace {
+  readonly group: GroupId;
+  /** The replica has had no event from this position up to `at`. */
+  readonly from: EventPosition;
+  /** The position of the first event. */
+  readonly at: EventPosition;
+  readonly isProposer: boolean;
+}
+
 /** Sends keyspace notifications. All shards of a node and its coordinator share one. */
 export interface EventSink {
   /** The classes of events to record, as `eventClassesOf` returns them. It is empty while notifications are off. */
   readonly classes: string;
   /** Whether `classes` has `m`. Every read asks this. */
   readonly recordsMisses: boolean;
-  /** The sink keeps the events, so they must not be views of a buffer that is reused. */
-  send(events: readonly KeyEvent[], dropped: number): void;
+  /**
+   * The sink keeps the events, so they must not be views of a buffer that is reused. Events with a `place` come from every
+   * replica, and already end with the mark for dropped ones.
+   */
+  send(events: readonly KeyEvent[], dropped: number, place?: EventPlace): void;
 }
