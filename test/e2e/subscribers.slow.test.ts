@@ -1,4 +1,4 @@
-/** With the preset, a subscriber that stays connected misses no acknowledged message. */
+/** A subscriber that stays connected misses no acknowledged message. */
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";

@@ -48,7 +48,7 @@ export interface ProfileKind {
   readonly standby?: number;
   /** The share of runs with caches above `max-data-size`, instead of the other workloads. */
   readonly eviction?: number;
-  /** The share of runs with publishers and subscribers. With 1, they are the only workload, in the mode `single`. */
+  /** The share of runs with publishers and subscribers. With 1, they are the only workload, and keyspace events are checked too. */
   readonly pubsub?: number;
   /** The shares of runs in which searches are the only workload, and of the other runs in which they join the others. */
   readonly search?: { readonly alone: number; readonly beside: number };

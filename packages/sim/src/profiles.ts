@@ -390,7 +390,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   ),
   fence: scripted("the write fence is set and lifted while clients write, nodes fail and slots move"),
   pubsub: {
-    what: "publishers of all kinds and a subscriber on each node of a drawn cluster, under all fault kinds",
+    what: "publishers of all kinds, keyspace events, and subscribers on each node of a drawn cluster, under all fault kinds",
     drawsCluster: true,
     faults: FAULT_KINDS,
     share: [0.12, 0.3],

@@ -58,6 +58,7 @@ export const INVARIANTS = [
   "nothing is resent over a connection that still has it",
   "a full link only slows its clients down",
   "a connected subscriber misses no acknowledged message",
+  "a connected subscriber misses no keyspace notification",
   "a message arrives at most once",
   "a notification reports a write",
   "a read waits until the leadership is confirmed",

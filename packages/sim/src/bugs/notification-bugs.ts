@@ -81,12 +81,11 @@ export const notificationBugs: readonly Bug[] = [
   },
   {
     name: "every-replica-notifies",
-    what: "every replica sends the keyspace events of a write",
+    what: "every replica sends the keyspace events of a write, without their position",
     make: () =>
-      patched(KeyNotifier, ({ beginWrite }) => ({
-        beginWrite(context) {
-          this.isProposer = true;
-          beginWrite.call(this, context);
+      patched(KeyNotifier, () => ({
+        send(context) {
+          this.endRead(context);
         },
       })),
     ...CACHES,

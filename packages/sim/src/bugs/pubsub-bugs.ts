@@ -1,9 +1,10 @@
 import type { NodeId } from "sherd/core/base";
-import { MessageReceiver, Publisher, ShardSender } from "sherd/core/node";
+import { EventReceiver, MessageReceiver, Publisher, ShardSender } from "sherd/core/node";
 import { MessageTag } from "sherd/core/replication/messages";
 import { DeferredCommands } from "sherd/core/service/connection";
 import { DeliveryBacklog } from "sherd/core/service/pubsub";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
+import { MISSES_NO_EVENT } from "../workload/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -66,6 +67,18 @@ export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
         },
       })),
     breaks: MISSES_NOTHING,
+  },
+  {
+    name: "event-gap-not-resent",
+    what: "a node continues with the next keyspace events of a shard that arrive, instead of asking for the missing ones",
+    make: () =>
+      patched(EventReceiver, () => ({
+        onGap(_from, source, range) {
+          source.delivered = range.from;
+        },
+      })),
+    startsNew: true,
+    breaks: MISSES_NO_EVENT,
   },
   {
     name: "round-skips-new-messages",

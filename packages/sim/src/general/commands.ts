@@ -16,6 +16,7 @@ import type { RunOptions } from "../run-options.ts";
 import type { Stage, Workload } from "../stage.ts";
 import {
   ATOMIC_KEYS,
+  EventListener,
   fuzzedKeysOf,
   HashOrderClient,
   ModelledClients,
@@ -179,6 +180,7 @@ export class CommandWorkload implements Workload {
     this.#movingKeys?.finish(intactHosts());
     recovery.surveyEverything();
     recovery.readStream();
+    for (const client of this.#clients) if (client instanceof EventListener) client.finish();
   }
 
   /** Returns the operations around a violation that concerns one key. */

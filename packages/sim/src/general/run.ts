@@ -89,7 +89,7 @@ export class GeneralRun {
     const { plan, newDirectoryLevels, changesMembers } = configuration;
     const proxies = hasProxies(profile, options);
     const offersLanes = proxies && world.random.stream("offers lanes").chance(LANES_PROBABILITY);
-    const ownMode = profile.pubsub === "alone" || offersLanes ? "single" : undefined;
+    const ownMode = offersLanes ? "single" : undefined;
     const cluster = new Cluster(world, {
       ...profile,
       plan,
@@ -118,7 +118,7 @@ export class GeneralRun {
       this.#commands ?? [],
       profile.eviction ? new EvictionWorkload(stage) : [],
       searches ?? [],
-      profile.pubsub ? new PubSubWorkload(stage, (ownMode ?? plan.settings?.respPortMode) === "single") : [],
+      profile.pubsub ? new PubSubWorkload(stage) : [],
       this.#impatientClients(options) ?? [],
       // It comes last, because its check ends with FLUSHALL.
       profile.archive ? new ArchiveWorkload(stage, this.#commands?.spareDatabases) : [],

@@ -1,18 +1,10 @@
 /** Scripted cases of the promise that a connected subscriber misses no acknowledged message. */
-import { encodeCommand } from "@sherd/client/protocol";
 import { LEVEL_7, latin1Bytes } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
-import { coordinatorOf } from "sherd/core/replication/cluster";
-import { isNumberedTag } from "sherd/core/replication/messages";
+import { coordinatorOf, RESP_PORT_MODES } from "sherd/core/replication/cluster";
 import { describe, expect, test, vi } from "vitest";
-import { shown } from "../../../server/src/core/execution/commands/testing/rows.ts";
-import type { ClusterOptions } from "../cluster.ts";
-import type { SimHost } from "../node/index.ts";
-import { Scenario } from "../testing/scenario.ts";
+import { type Command, intercept, kill, start } from "../testing/pubsub-scenario.ts";
 import { RollingUpgrade } from "../upgrade.ts";
-import { ClientConnection } from "../workload/index.ts";
-
-type Command = string | readonly string[];
 
 /** The keys `a` and `b` are in different shards. */
 const script = (text: string, ...keys: string[]): string[] => [
@@ -22,62 +14,6 @@ const script = (text: string, ...keys: string[]): string[] => [
   ...keys,
   text,
 ];
-
-function start(options: Partial<ClusterOptions> = {}) {
-  const scenario = new Scenario(97n, {
-    shards: options.shards ?? 1,
-    serverInfoOf: () => ({ respPortMode: "single" }),
-    ...options,
-  });
-  const { world, cluster } = scenario;
-  const open = (host: SimHost, isClusterPort = false) => {
-    const replies: string[] = [];
-    const send = (...commands: Command[]): void => {
-      for (const one of commands) connection.send(encodeCommand(typeof one === "string" ? one.split(" ") : one));
-    };
-    const take = (count: number): string[] => {
-      scenario.waitUntil("the replies", () => replies.length >= count, { msMax: 20_000 });
-      return replies.splice(0, count);
-    };
-    const ask = (...commands: Command[]): string => {
-      send(...commands);
-      return take(commands.length).at(-1) as string;
-    };
-    const client = { replies, send, take, ask, isClosed: false };
-    const connection = ClientConnection.open(world, world.random.stream("clients"), host, isClusterPort, {
-      onReply: (reply) => void replies.push(shown(reply).replace(/^\["message" "c" "(.*)"\]$/s, "$1")),
-      onBroken: () => undefined,
-      onDestroyed: () => void (client.isClosed = true),
-    })!;
-    return client;
-  };
-  const subscribe = (host: SimHost) => {
-    const client = open(host);
-    client.ask("SUBSCRIBE c");
-    return client;
-  };
-  const elapsedMs = (run: () => void): number => {
-    const fromMs = world.nowMs;
-    run();
-    return world.nowMs - fromMs;
-  };
-  const leader = scenario.leader();
-  const [second, third] = scenario.others(leader) as [SimHost, SimHost];
-  return { scenario, cluster, leader, second, third, open, subscribe, elapsedMs };
-}
-
-/** The host loses, or gets late, the pub/sub messages that `from` sends. Raft is not affected. */
-function intercept(host: SimHost, from: SimHost, delay?: (deliver: () => void) => void) {
-  const { peerEvents } = host.node!.components;
-  const onMessage = peerEvents.onMessage.bind(peerEvents);
-  return vi.spyOn(peerEvents, "onMessage").mockImplementation((sender, bytes) => {
-    if (sender !== from.info.id || !isNumberedTag(bytes[0]!)) return onMessage(sender, bytes);
-    const copy = bytes.slice();
-    delay?.(() => host.process?.run(() => onMessage(sender, copy)));
-  });
-}
-
-const kill = (host: SimHost): void => host.process?.crash("process");
 
 describe("a script's message survives the leader that has sent it to nobody", () => {
   test.each([3, 5])("with %i nodes, and arrives once and before later ones", (nodes) => {
@@ -116,21 +52,28 @@ describe("a script's message survives the leader that has sent it to nobody", ()
   });
 });
 
-test.each<[string, Command[], boolean?]>([
-  ["PUBLISH", ["PUBLISH c m"]],
-  ["PUBLISH on the cluster port", ["PUBLISH c m"], true],
-  ["a transaction without keys", ["MULTI", "PUBLISH c m", "EXEC"]],
-  ["a transaction that writes", ["MULTI", "INCR a", "PUBLISH c m", "EXEC"]],
-  ["a transaction that reads", ["MULTI", "GET a", "PUBLISH c m", "EXEC"]],
-])("a node that was given up for %s closes its subscribers, although the sender dies", (_, commands, isClusterPort) => {
-  const { scenario, leader, second, third, open, subscribe } = start();
-  const [reached, skipped] = [subscribe(leader), subscribe(third)];
-  intercept(third, second);
-  expect(open(second, isClusterPort).ask(...commands)).not.toContain("error");
-  kill(second);
-  scenario.runFor(4_000);
-  expect(skipped).toMatchObject({ replies: [], isClosed: true });
-  expect(reached).toMatchObject({ replies: ["m"], isClosed: false });
+describe.each(RESP_PORT_MODES)("in the mode %s", (respPortMode) => {
+  test.each<[string, Command[], boolean?]>([
+    ["PUBLISH", ["PUBLISH c m"]],
+    ["PUBLISH on the cluster port", ["PUBLISH c m"], true],
+    ["SPUBLISH", ["SPUBLISH s m"]],
+    ["a transaction without keys", ["MULTI", "PUBLISH c m", "EXEC"]],
+    ["a transaction that writes", ["MULTI", "INCR a", "PUBLISH c m", "EXEC"]],
+    ["a transaction that reads", ["MULTI", "GET a", "PUBLISH c m", "EXEC"]],
+  ])(
+    "a node that was given up for %s closes its subscribers, although the sender dies",
+    (_, commands, isClusterPort) => {
+      const { scenario, leader, second, third, open, subscribe } = start({ serverInfoOf: () => ({ respPortMode }) });
+      const [reached, skipped] = [subscribe(leader), subscribe(third)];
+      for (const each of [reached, skipped]) each.ask("SSUBSCRIBE s");
+      intercept(third, second);
+      expect(open(second, isClusterPort).ask(...commands)).not.toContain("error");
+      kill(second);
+      scenario.runFor(4_000);
+      expect(skipped).toMatchObject({ replies: [], isClosed: true });
+      expect(reached).toMatchObject({ replies: [expect.stringMatching(/^m$|"m"/)], isClosed: false });
+    },
+  );
 });
 
 test("a subscriber is closed before it gets a message that follows a lost one", () => {
@@ -299,16 +242,12 @@ describe("one connection's messages keep their order", () => {
   });
 });
 
-test("without the mode single, lost messages of scripts are resent too, but nobody waits or is closed", () => {
-  const { scenario, leader, third, open, subscribe, elapsedMs } = start({
-    serverInfoOf: () => ({ respPortMode: "cluster" }),
-  });
-  const subscriber = subscribe(third);
-  const loss = intercept(third, leader);
-  expect(elapsedMs(() => open(leader).ask(script("m", "a"), "MULTI", "PUBLISH x m", "EXEC"))).toBeLessThan(20);
-  scenario.runFor(11_000);
-  loss.mockRestore();
-  expect([subscriber.take(1), subscriber.isClosed]).toEqual([["m"], false]);
+test.each(RESP_PORT_MODES)("the mode %s decides only which subscribers PUBLISH counts", (respPortMode) => {
+  const { second, third, open, subscribe } = start({ serverInfoOf: () => ({ respPortMode }) });
+  const subscribers = [second, third].map(subscribe);
+  expect(open(second).ask("PUBLISH c 1")).toBe(respPortMode === "single" ? "2" : "1");
+  expect(open(second, true).ask("PUBLISH c 2")).toBe("1");
+  for (const each of subscribers) expect(each.take(2)).toEqual(["1", "2"]);
 });
 
 test("until the upgrade from level 7 is finished, nodes send and log what that release does", () => {

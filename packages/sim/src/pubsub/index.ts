@@ -1,12 +1,13 @@
-/** The workload that publishes in all ways, with two subscribers on each host. */
+/** The workload that publishes in all ways, with subscribers on each host. Alone, it also causes keyspace events. */
 
 import { rulesAt } from "sherd/core/base";
 import { placementsOf } from "sherd/core/replication/cluster";
 import type { SimHost } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
+import { EventWriter } from "./event-writer.ts";
 import type { Ledger, Message } from "./ledger.ts";
 import { Publisher } from "./publisher.ts";
-import { Subscriber } from "./subscriber.ts";
+import { Subscriber, type SubscriberKind } from "./subscriber.ts";
 
 /** After the faults, a node has this long to deliver a message or to close its subscribers. It allows for slow clocks. */
 const SETTLING_MS = 20_000;
@@ -18,30 +19,28 @@ export class PubSubWorkload implements Workload, Ledger {
   readonly favouriteSlot = undefined;
   readonly messages: Map<string, Message> = new Map();
   readonly #stage: Stage;
-  readonly #isSingleServer: boolean;
-  readonly #publishers: readonly Publisher[];
+  readonly #publishers: readonly (Publisher | EventWriter)[];
   readonly #subscribers: readonly Subscriber[];
   #isUpgraded = false;
 
-  /** Without `isSingleServer`, it is only checked that no message arrives twice. */
-  constructor(stage: Stage, isSingleServer: boolean) {
+  constructor(stage: Stage) {
     const { world, hosts, profile } = stage;
     this.#stage = stage;
-    this.#isSingleServer = isSingleServer;
-    const names = profile.pubsub === "alone" ? ["p1", "p2", "p3", "p4"] : ["p1"];
+    const isAlone = profile.pubsub === "alone";
+    const names = isAlone ? ["p1", "p2", "p3", "p4"] : ["p1"];
     const proxied = hosts.filter(({ proxy }) => proxy !== undefined);
     this.#publishers = [
       ...names.map((name) => new Publisher(name, world, hosts, this)),
       ...(proxied.length > 0 ? [new Publisher("proxied", world, proxied, this, true)] : []),
+      ...(isAlone ? [new EventWriter(world, hosts, this)] : []),
     ];
-    this.#subscribers = hosts.flatMap((host) =>
-      [false, true].map((isActive) => new Subscriber(world, host, this, isActive)),
-    );
+    const kinds: readonly SubscriberKind[] = isAlone ? ["plain", "active", "of events"] : ["plain", "active"];
+    this.#subscribers = hosts.flatMap((host) => kinds.map((kind) => new Subscriber(world, host, this, kind)));
   }
 
   /** The promise needs the format level in all groups. A node that was declared dead may not know it yet. */
   isPromisedOn({ node }: SimHost): boolean {
-    if (!this.#isSingleServer || node?.components.upgrade.clusterRules.numbersMessages !== true) return false;
+    if (node?.components.upgrade.clusterRules.numbersMessages !== true) return false;
     this.#isUpgraded ||= placementsOf(node.map).every(({ group }) =>
       this.#stage.hosts.some((host) => rulesAt(host.node?.replicaOf(group)?.stateMachine.level ?? 1).numbersMessages),
     );
@@ -70,8 +69,9 @@ export class PubSubWorkload implements Workload, Ledger {
     const untilMs = world.nowMs + SETTLING_MS;
     while (world.nowMs < untilMs && this.#subscribers.some(({ missing }) => missing.length > 0)) world.runFor(CHECK_MS);
     for (const subscriber of this.#subscribers) subscriber.check();
-    for (const { isAcknowledged, isPromised } of this.messages.values())
-      if (isAcknowledged && isPromised) world.coverage.count("message acknowledged with the preset's promise");
+    for (const { isAcknowledged, isPromised, isEvent } of this.messages.values())
+      if (isAcknowledged && isPromised)
+        world.coverage.count(`promised ${isEvent === true ? "event" : "message"} acknowledged`);
   }
 
   check(): void {}

@@ -1,12 +1,15 @@
 import type { SimHost } from "../node/index.ts";
 
 export const CHANNEL = "news";
+export const EVENT_KEY_PREFIX = "event:";
 
 export interface Message {
   readonly text: string;
   readonly sentMs: number;
-  /** The promise of the preset held when the message was sent. */
+  /** The cluster had the format level of the promise when the message was sent. */
   readonly isPromised: boolean;
+  /** It is a keyspace notification, whose text is the event and the key. It counts as acknowledged once anybody has it. */
+  readonly isEvent?: boolean;
   /**
    * The message before this one that its connection has sent by PUBLISH, which must arrive first if it is acknowledged.
    * It becomes undefined when the connection's proxy moves, because the messages of two nodes have no order.

@@ -11,6 +11,7 @@
  */
 
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";
+export { areEventsPromised, EventListener, MISSES_NO_EVENT } from "./caching/index.ts";
 export { call, interpretReply, slotOf } from "./call.ts";
 export { makeClients } from "./clients.ts";
 export { COMMANDS, fuzzedKeysOf } from "./command-generator.ts";

@@ -2,27 +2,60 @@ import type { Reply } from "sherd/core/execution/commands";
 import { clusterSettingsOf } from "sherd/core/replication/cluster";
 import { Violation } from "../../world/index.ts";
 import { type Command, type Counters, DATABASE, PREFIX } from "./counters.ts";
+import { areEventsPromised, MISSES_NO_EVENT } from "./event-promise.ts";
 import { PushClient, textOf } from "./push-client.ts";
 
 const CHANNEL = `__keyspace@${DATABASE}__:`;
 const CHECK_MS = 250;
 /** Without faults, a counter has had its last write, and the events have arrived, this long after its first use. */
 const COMPLETE_MS = 3_000;
+/** After the faults, a node has this long to deliver an event or to close the connection. */
+const SETTLING_MS = 20_000;
 
 /**
  * Turns all notifications on, so that every workload of the run records events, and counts those of the counters. None
- * may come twice from one node, whatever the faults, and without faults none may be missing. Another node may receive the
- * same event later, after the client has reconnected to it.
+ * may come twice from one node, and none may be missing on a connection that stays open, whatever the faults. Another node
+ * may receive the same event later, after the client has reconnected to it.
  */
 export class EventListener extends PushClient {
   readonly #heard: Map<string, { new: number; incrby: number }> = new Map();
   #isSubscribed = false;
   /** Since when the client has been subscribed and all nodes have had the setting. */
   #sinceMs = Number.POSITIVE_INFINITY;
+  /** Like `#sinceMs`, but it also needs the format level of the promise, and allows for nodes that are down. */
+  #promisedMs = Number.POSITIVE_INFINITY;
+  /** With misses, the loss of any link closes the connection. */
+  readonly #setting: string = this.random.pick(["KAmn", "KAn"]);
 
   constructor(counters: Counters, isFaultFree: boolean) {
     super("listener", counters);
     if (isFaultFree) this.#check();
+    this.#watchPromise();
+  }
+
+  /** Call this after the faults. */
+  finish(): void {
+    const { world } = this.counters;
+    const untilMs = world.nowMs + SETTLING_MS;
+    while (world.nowMs < untilMs && this.#firstMissing() !== undefined) world.runFor(CHECK_MS);
+    const missing = this.#firstMissing();
+    if (missing !== undefined)
+      throw new Violation(MISSES_NO_EVENT, `the listener on ${this.hostName} lacks ${missing}`);
+  }
+
+  #firstMissing(): string | undefined {
+    for (const [key, { createdMs, acknowledged }] of this.counters.all) {
+      const events = this.#heard.get(this.#atHost(key))?.incrby ?? 0;
+      if (createdMs > this.#promisedMs && events < acknowledged) return `${acknowledged - events} events of ${key}`;
+    }
+    return undefined;
+  }
+
+  #watchPromise(): void {
+    const { world, hosts } = this.counters;
+    world.after(CHECK_MS, () => this.#watchPromise());
+    if (this.#isSubscribed && this.#promisedMs > world.nowMs && areEventsPromised(hosts))
+      this.#promisedMs = world.nowMs;
   }
 
   protected setUp(): readonly Command[] {
@@ -30,7 +63,7 @@ export class EventListener extends PushClient {
       // This fails until the cluster is at format level 3, where CONFIG SET would succeed without effect.
       ["client", "tracking", "on", "optin"],
       ["client", "tracking", "off"],
-      ["config", "set", "notify-keyspace-events", "KAmn"],
+      ["config", "set", "notify-keyspace-events", this.#setting],
       ["psubscribe", `${CHANNEL}${PREFIX}*`],
     ];
   }
@@ -42,6 +75,7 @@ export class EventListener extends PushClient {
   protected onClosed(): void {
     this.#isSubscribed = false;
     this.#sinceMs = Number.POSITIVE_INFINITY;
+    this.#promisedMs = Number.POSITIVE_INFINITY;
   }
 
   protected onPush([kind, , channel, message]: readonly Reply[]): void {

@@ -10,6 +10,9 @@ import { CachingClient } from "./caching-client.ts";
 import { Counters, CounterWriter } from "./counters.ts";
 import { EventListener } from "./event-listener.ts";
 
+export { areEventsPromised, MISSES_NO_EVENT } from "./event-promise.ts";
+export { EventListener };
+
 export type CounterClient = CounterWriter | CachingClient | EventListener;
 
 /** No client of the run may send FLUSHALL. */
