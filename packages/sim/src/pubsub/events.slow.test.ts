@@ -181,6 +181,25 @@ test("changes of the setting under load close nobody", () => {
   expect(listener()).toEqual(connected("set EA", "set E$", "set KEA"));
 });
 
+test("the leaders' reports do not wake an idle node", () => {
+  const { scenario, third } = startWith("");
+  scenario.runFor(10_000);
+  const { loop, peerEvents, pubsub } = third.node!.components;
+  const reports = vi.spyOn(pubsub.events, "receive");
+  const iterationsIn5s = (): number => {
+    const before = loop.iterations;
+    scenario.runFor(5_000);
+    return loop.iterations - before;
+  };
+  const usual = iterationsIn5s();
+  expect(reports.mock.calls.length).toBeGreaterThanOrEqual(10);
+  const onMessage = peerEvents.onMessage.bind(peerEvents);
+  vi.spyOn(peerEvents, "onMessage").mockImplementation((from, bytes) => {
+    if (!isKeyEventTag(bytes[0]!)) onMessage(from, bytes);
+  });
+  expect(usual).toBeLessThan(iterationsIn5s() + 5);
+});
+
 describe("keymiss, which is in no log,", () => {
   const startWithMisses = () => {
     const run = startWith("KEAm");

@@ -117,7 +117,9 @@ export class PeerEvents implements PeerLinksHandler {
       tag === MessageTag.hints ||
       tag === MessageTag.diskReport ||
       tag === MessageTag.linkReport ||
-      tag === MessageTag.shardPositions;
+      tag === MessageTag.shardPositions ||
+      (message?.tag === MessageTag.shardEvents && message.ranges.every(({ runs }) => runs.length === 0)) ||
+      (message?.tag === MessageTag.readEvents && message.events.length === 0);
     this.#deps.elections.onPeerMessage(from, isPeriodic);
     if (isPeriodic && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
