@@ -29,6 +29,24 @@ function lastMessagesLost(): Sabotage {
   };
 }
 
+/** Near the end, the links lose some messages with keyspace events, and perhaps all requests to resend them. */
+const eventsLost = (losesRequests: boolean) => (): Sabotage => ({
+  links: (links, at) => {
+    const random = at.world.random.stream("lost events");
+    return replaceMethods(links, {
+      send(to, message, ...rest) {
+        const [tag, isLate] = [message[0], at.world.nowMs >= SILENT_FROM_MS];
+        const isLost =
+          tag === MessageTag.shardEvents
+            ? isLate && random.chance(0.02)
+            : losesRequests && tag === MessageTag.resendEvents;
+        if (isLost) at.onMessageLost(to);
+        else links.send(to, message, ...rest);
+      },
+    });
+  },
+});
+
 export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
   {
     name: "subscribers-stay-open",
@@ -77,6 +95,20 @@ export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
           source.delivered = range.from;
         },
       })),
+    timing: eventsLost(false),
+    startsNew: true,
+    breaks: MISSES_NO_EVENT,
+  },
+  {
+    name: "event-subscribers-stay-open",
+    what: "a node that gives up keyspace events does not close their subscribers",
+    make: () =>
+      patched(EventReceiver, () => ({
+        giveUp(source, upTo) {
+          source.delivered = upTo;
+        },
+      })),
+    timing: eventsLost(true),
     startsNew: true,
     breaks: MISSES_NO_EVENT,
   },

@@ -186,10 +186,11 @@ test("the leaders' reports do not wake an idle node", () => {
   scenario.runFor(10_000);
   const { loop, peerEvents, pubsub } = third.node!.components;
   const reports = vi.spyOn(pubsub.events, "receive");
+  const iterations = vi.spyOn(loop.iterations, "recordMs");
   const iterationsIn5s = (): number => {
-    const before = loop.iterations;
+    iterations.mockClear();
     scenario.runFor(5_000);
-    return loop.iterations - before;
+    return iterations.mock.calls.length;
   };
   const usual = iterationsIn5s();
   expect(reports.mock.calls.length).toBeGreaterThanOrEqual(10);

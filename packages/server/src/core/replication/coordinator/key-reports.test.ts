@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { latin1 } from "../../base/index.ts";
-import { KeyEvents } from "../../execution/commands/index.ts";
+import { KeyEvents, LOSS_MARK } from "../../execution/commands/index.ts";
 import { PREPARE_CODEC } from "../../execution/state-machine/index.ts";
 import { type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 
@@ -38,16 +38,21 @@ test("keyspace events do not count toward what a request over several shards may
   expect(add).toHaveBeenCalled();
 });
 
-test("keyspace events are dropped if a prepare has no room for them", () => {
+test("a mark replaces the keyspace events if a prepare has no room for them", () => {
   const cluster = notifying();
   const send = vi.spyOn(cluster.events, "send");
   const { encode } = PREPARE_CODEC;
-  vi.spyOn(PREPARE_CODEC, "encode").mockImplementation((prepare) =>
-    prepare.changes.events?.length ? ({ length: 320 * MIB } as Uint8Array) : encode(prepare),
-  );
+  const encoded = vi
+    .spyOn(PREPARE_CODEC, "encode")
+    .mockImplementation((prepare) =>
+      prepare.changes.events?.some(({ name }) => name === "set")
+        ? ({ length: 320 * MIB } as Uint8Array)
+        : encode(prepare),
+    );
   expect(cluster.run("mset a 1 b 1")).toBe("OK");
   expect(send.mock.calls).toEqual([
     [[], 2],
     [[], 2],
   ]);
+  expect(encoded.mock.lastCall?.[0].changes.events).toEqual([LOSS_MARK]);
 });
