@@ -1,5 +1,6 @@
 /** Scripted cases of the promise that a connected subscriber misses no keyspace notification. */
 import { firstLevelOf, latin1Bytes } from "sherd/core/base";
+import type { PeerLinks } from "sherd/core/env";
 import { KeyEvents, slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf } from "sherd/core/replication/cluster";
 import { isKeyEventTag, MessageTag } from "sherd/core/replication/messages";
@@ -128,7 +129,8 @@ test("a cut-off node closes its subscribers", () => {
 test("events that found a link full are resent, and leave room for messages", () => {
   const { scenario, leader, third, open, listen, subscribe } = startWith("EA");
   const [listener, ordinary] = [listen(third), subscribe(third)];
-  const full = vi.spyOn(leader.node!.components.links, "queuedBytes").mockReturnValue(5 * 1024 * 1024);
+  const { links } = leader.node!.components as unknown as { links: PeerLinks };
+  const full = vi.spyOn(links, "queuedBytes").mockReturnValue(5 * 1024 * 1024);
   open(leader).ask("SET a 1", "PUBLISH c m");
   scenario.runFor(1_000);
   expect([listener(), ordinary.replies]).toEqual([connected(), ["m"]]);

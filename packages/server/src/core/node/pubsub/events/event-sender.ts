@@ -11,7 +11,6 @@ import {
   type EventRange,
   type EventRun,
   encodeKeyEventMessage,
-  MessageTag,
   type ShardEvents,
 } from "../../../replication/messages/index.ts";
 import type { Replica } from "../../../replication/replica/index.ts";
