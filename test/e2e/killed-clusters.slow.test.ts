@@ -52,7 +52,8 @@ test.each(KILLED_RELEASES)(
     const found = await read();
     expectWrites(found, acknowledged);
 
-    await admin("reshard", "--shards", "3", "--wait");
+    // The recorded move has the lowest rate.
+    await admin("reshard", "--shards", "3", "--rate", "32", "--wait");
     await admin("upgrade", "--finish");
     await admin("verify");
     expect(await read()).toEqual(found);
