@@ -35,7 +35,7 @@ const copying = (from: RespAddress, to: RespAddress) =>
     to,
     retry: { timeoutMs: 60_000, notify() {} },
     existing: "replace",
-    snapshot: "if-possible",
+    snapshot: "from-sherd",
     monitor: { notify() {}, warn() {}, startProgress: () => ({ update() {}, stop() {} }) },
   });
 
