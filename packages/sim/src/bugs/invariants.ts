@@ -142,6 +142,7 @@ export const INVARIANTS = [
   "replicas catch up",
   "replicas converge to the planned placement",
   "replicas have identical rows",
+  "KEYS sees one moment",
   "replies match their commands",
   "request ids are unique across restarts",
   "SCAN and DBSIZE match the existing keys",

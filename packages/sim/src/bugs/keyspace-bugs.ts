@@ -2,6 +2,7 @@ import { latin1, SlotSet } from "sherd/core/base";
 import type { EngineBatch } from "sherd/core/env";
 import { KEY_SCAN } from "sherd/core/execution/state-machine";
 import { ListingScope } from "sherd/core/node";
+import { ShardKeyViews } from "sherd/core/replication/replica";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -53,6 +54,16 @@ export const scanSkips: Sabotage = {
 export const scanForgetsFormerSlots: Sabotage = patched(ListingScope, () => ({
   slots: () => new SlotSet(),
   slotsOfScan: () => new SlotSet(),
+}));
+
+/** KEYS and DBSIZE never notice that a shard has changed between their two rounds. */
+export const momentUnchecked: Sabotage = patched(ShardKeyViews, ({ handle }) => ({
+  handle(request, timesIn, done) {
+    const unconditional = request.action === "open" ? { ...request, position: undefined } : request;
+    handle.call(this, unconditional, timesIn, (reply, waits) =>
+      done({ ...reply, position: 0, isLocked: false }, waits),
+    );
+  },
 }));
 
 /** Only some write batches update the count of keys with a TTL. */

@@ -47,7 +47,7 @@ const MOVING_KEYS_PROBABILITY = 0.85;
  */
 const EARLY_HANDOVERS = 8;
 const EARLY_MS_MAX = 25_000;
-const OVER_SEVERAL_SHARDS: WorkloadNames = ["transactions", "pipelines", "order-modes", "blobs"];
+const OVER_SEVERAL_SHARDS: WorkloadNames = ["transactions", "pipelines", "order-modes", "blobs", "tokens"];
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
 export const hasTransactions = ({ transactions }: Profile, { workloads }: RunOptions): boolean =>
@@ -119,7 +119,13 @@ export class CommandWorkload implements Workload {
       hasOrderModes: workloads?.includes("order-modes") ?? hasPipelines,
       hasMoves: hasMoves(this.#stage.profile, this.#options),
     };
-    const options = { ...clients, ...modes, isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };
+    const options = {
+      ...clients,
+      ...modes,
+      hasTokens: has("tokens", 0.3),
+      isLimited: sizes.command !== undefined,
+      isFaultFree: isFaultFree,
+    };
     return new TransactionClients(this.#world, { ...options, hosts: this.#stage.hosts, recorder: this.#recorder });
   }
 

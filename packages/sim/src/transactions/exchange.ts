@@ -31,6 +31,8 @@ export interface WorkloadOptions {
   count(what: string): void;
   /** How often replicas have lowered their log time. */
   lowerings?(): number;
+  /** Whether all nodes have the format level at which KEYS sees one moment. By default they have. */
+  hasKeyViews?(): boolean;
   /** Why the nodes may refuse a request, besides its session and its script. By default, only faults can make them. */
   readonly exposures?: readonly Exposure[];
 }

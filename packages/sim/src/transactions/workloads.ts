@@ -8,6 +8,7 @@ import { Exports } from "./exports.ts";
 import { ListAppend, type Session } from "./list-append.ts";
 import { MIGRATION_DATABASE, Migrations } from "./migrations.ts";
 import { Pipelines } from "./pipelines.ts";
+import { Tokens } from "./tokens.ts";
 
 export const LIST_DATABASE = 11;
 const LIST_CLIENTS = 3;
@@ -38,6 +39,15 @@ export const setupOf = (database: number, isOrdered = false): Argv[] => [
 
 const direct = (client: TransactionClient): TransactionClient => ({ ...client, isDirect: true });
 
+function tokenClientsOf(random: Random, options: WorkloadOptions): TransactionClient[] {
+  const [tokens, own, setup] = [new Tokens(options), random.stream("tokens"), setupOf(LIST_DATABASE)];
+  return [
+    { name: "token-mover", setup, next: () => tokens.move(own) },
+    { name: "token-stepper", setup, next: () => tokens.step() },
+    { name: "token-lister", setup, next: () => tokens.list() },
+  ];
+}
+
 /** The clients of all multi-key workloads. They use the databases 7 and 11 to 13, which nobody else may change. */
 export class TransactionWorkloads {
   readonly clients: readonly TransactionClient[];
@@ -47,6 +57,8 @@ export class TransactionWorkloads {
   readonly migrator: TransactionClient;
   /** They are optional too, because they send many commands. */
   readonly pipeliners: readonly TransactionClient[];
+  /** They are optional too, because their KEYS often locks all shards. */
+  readonly tokenClients: readonly TransactionClient[];
   readonly #pipelines: Pipelines;
   readonly #migrations: Migrations;
   readonly #lists: ListAppend;
@@ -81,6 +93,7 @@ export class TransactionWorkloads {
         this.#pipelines.next(name, own, isOrdered),
       ),
     );
+    this.tokenClients = tokenClientsOf(random, options);
     this.clients = [
       ...Array.from({ length: LIST_CLIENTS }, (_, at) =>
         client(`lists-${at + 1}`, setupOf(LIST_DATABASE, at === 0), (name, own) =>

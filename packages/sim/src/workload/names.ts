@@ -17,6 +17,7 @@ export type WorkloadName =
   | "migrations"
   | "order-modes"
   | "pipelines"
+  | "tokens"
   | "transactions"
   // A run that lists "search" has no other clients. The further fields are those for text, vectors and places.
   | "search"

@@ -24,6 +24,8 @@ export interface TransactionOptions {
   readonly isFaultFree: boolean;
   /** A client suspends and resumes expiry. */
   readonly hasMigrations: boolean;
+  /** Some clients check that KEYS sees one moment. */
+  readonly hasTokens: boolean;
   /** Some clients send deep, mixed pipelines. */
   readonly hasPipelines: boolean;
   /** Further clients send pipelines in each mode of `ordered-pipelines`, and an operator changes that setting. */
@@ -31,7 +33,7 @@ export interface TransactionOptions {
   readonly hasMoves: boolean;
   /** Some clients use JSON documents and Bloom filters. */
   readonly hasBlobs: boolean;
-  /** Only the clients of `hasPipelines`, `hasOrderModes` and `hasBlobs` run, so that they send more. */
+  /** Only the clients of `hasTokens`, `hasPipelines`, `hasOrderModes` and `hasBlobs` run, so that they send more. */
   readonly omitsOthers: boolean;
   /** The slot that moves most often, if there is one. */
   readonly movingSlot: Slot | undefined;
@@ -72,6 +74,7 @@ export class TransactionClients {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
       lowerings: () => world.coverage.of("probe: replica: log time lowered"),
+      hasKeyViews: () => options.hosts.every(({ node }) => node?.requestLimits.rules.hasKeyViews !== false),
       exposures: [...(options.isFaultFree ? [] : ["faults" as const]), ...(options.isLimited ? ["size" as const] : [])],
     };
     this.#workloads = new TransactionWorkloads(random, shared);
@@ -81,6 +84,7 @@ export class TransactionClients {
     const others = options.omitsOthers ? [] : [...clients, exporter, ...(options.hasMigrations ? [migrator] : [])];
     this.#runners = [
       ...others,
+      ...(options.hasTokens ? this.#workloads.tokenClients : []),
       ...(options.hasPipelines ? pipeliners : []),
       ...(this.#blobs?.clients ?? []),
       ...(this.#orderModes?.clients ?? []),

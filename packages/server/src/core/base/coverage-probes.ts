@@ -54,6 +54,7 @@ export const COVERAGE_PROBES = [
   "coordinator: locks all shards",
   "coordinator: locks before it fetches",
   "coordinator: request needs a shard that is down",
+  "coordinator: opens views of keys",
   "coordinator: request waited too long",
   "coordinator: requests dropped from a batch",
   "coordinator: shard is back",

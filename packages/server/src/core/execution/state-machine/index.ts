@@ -218,6 +218,7 @@ export type { OldPages } from "./pages/shard-pages.ts";
 export { type CommandKeyspace, type PageBudget, ShardPages } from "./pages/shard-pages.ts";
 export * from "./reads/cluster-snapshot-format.ts";
 export { DocumentSource, hasPages, isOfType, type Moment, ttlOf, valueIdOf } from "./reads/document-source.ts";
+export * from "./reads/key-view-format.ts";
 export * from "./reads/search-reads.ts";
 export { decodeReply, encodeReply } from "./replies/reply.ts";
 export { piecesOf, ReplyAssembler } from "./replies/reply-pieces.ts";

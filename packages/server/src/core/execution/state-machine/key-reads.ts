@@ -30,6 +30,7 @@ import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { decodeSlotLoads } from "./moves/slot-stats.ts";
 import { Opcode } from "./opcodes.ts";
 import { SNAPSHOT_READ_CODEC } from "./reads/cluster-snapshot-format.ts";
+import { KEY_VIEW, LOCKED_KEY_VIEW, VIEW_REQUEST_CODEC } from "./reads/key-view-format.ts";
 import { INDEX_STATE, INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./reads/search-reads.ts";
 import { tryDecode } from "./two-phase/decode-argument.ts";
 import type { DatabaseKeys } from "./types.ts";
@@ -86,6 +87,8 @@ const KEY_READS = [
   SLOT_LOAD,
   EXPORT_ROWS,
   KEY_SCAN,
+  KEY_VIEW,
+  LOCKED_KEY_VIEW,
   SHARD_KEYS,
   SLOT_KEYS,
   RANDOM_KEY,
@@ -189,6 +192,8 @@ export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): 
   if (spec === SEARCH) return args.length > 2 && tryDecode(SEARCH_REQUEST_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;
+  if (spec === KEY_VIEW || spec === LOCKED_KEY_VIEW)
+    return args.length === 1 && tryDecode(VIEW_REQUEST_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === KEY_WAIT) return isValidKeyWait(args);
   if (spec === SHARD_KEYS && args.length === 1)
     return args[0]?.length === 1 && (args[0][0] === ALL_DATABASES[0] || args[0][0] === LAST_BATCH[0]);

@@ -123,12 +123,17 @@ const OtherOpcode = {
   indexState: 0xff1d,
   /** Reports the commands that the coordinator has run. It needs level 9. */
   slotLoad: 0xff1e,
+  /** Opens, reads or closes a view of a shard's keys (`reads/key-view-format.ts`). It needs level 10. */
+  keyView: 0xff1f,
+  /** Opens such a view while the coordinator has locked the shard. It needs level 10. */
+  lockedKeyView: 0xff3c,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
-/** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.slotLoad;
+/** Whether the opcode is one of the reads in `key-reads.ts`. */
+export const isKeyRead = (opcode: number): boolean =>
+  (opcode >= Opcode.keyScan && opcode <= Opcode.keyView) || opcode === Opcode.lockedKeyView;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 
@@ -144,6 +149,7 @@ export const isFromCoordinator = (opcode: number): boolean =>
   (opcode >= Opcode.lock && opcode <= Opcode.importRowsDenyOom) ||
   opcode === Opcode.validate ||
   opcode === Opcode.exportRows ||
+  opcode === Opcode.lockedKeyView ||
   opcode === Opcode.snapshot ||
   opcode === Opcode.describe ||
   opcode === Opcode.reassign;

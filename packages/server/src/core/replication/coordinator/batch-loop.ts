@@ -9,7 +9,13 @@ import {
   type RequestResult,
   ScriptTextCache,
 } from "../../execution/cross-shard/index.ts";
-import { type BatchId, type Decision, type Decisions, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
+import {
+  type BatchId,
+  type Decision,
+  type Decisions,
+  KEY_VIEW,
+  SNAPSHOT_OPEN,
+} from "../../execution/state-machine/index.ts";
 import type { OverdueCheck, PendingRequest, Replica } from "../replica/index.ts";
 import { type AttemptOutcome, BatchAttempt } from "./batch-attempt.ts";
 import type { BatchLoopServices } from "./batch-loop-services.ts";
@@ -17,6 +23,7 @@ import { ClusterSnapshotTaker } from "./cluster-snapshot-taker.ts";
 import { CommitBarrier } from "./commit-barrier.ts";
 import { CommitProposal } from "./commit-proposal.ts";
 import { FetchPolicy } from "./fetch-policy.ts";
+import { KeyViewOpener } from "./key-view-opener.ts";
 import { LoadReporter } from "./load-reporter.ts";
 import { MapUpdater } from "./map-updater.ts";
 import { Participants } from "./participants.ts";
@@ -66,6 +73,7 @@ export class BatchLoop {
   readonly #batchDeps: BatchDependencies;
   readonly #mapUpdater: MapUpdater;
   readonly #clusterSnapshots: ClusterSnapshotTaker;
+  readonly #keyViews: KeyViewOpener;
   /** Only one batch runs at a time, whether it contains requests, hands over slots or takes a cluster snapshot. */
   readonly #mutex: TaskMutex;
   readonly #tasks: readonly TaskRunner[];
@@ -130,10 +138,15 @@ export class BatchLoop {
     this.#mapUpdater = new MapUpdater(services);
     this.mover = new SlotMover(services, this.#mapUpdater);
     this.#clusterSnapshots = new ClusterSnapshotTaker(services);
+    this.#keyViews = new KeyViewOpener(services);
     this.barrier = new CommitBarrier(services);
-    this.#tasks = [this.#runBatches(), this.mover.run(), this.#clusterSnapshots.run(), this.barrier.run()].map(
-      (task) => new TaskRunner(env, task),
-    );
+    this.#tasks = [
+      this.#runBatches(),
+      this.mover.run(),
+      this.#clusterSnapshots.run(),
+      this.#keyViews.run(),
+      this.barrier.run(),
+    ].map((task) => new TaskRunner(env, task));
   }
 
   hasOverdue(check: OverdueCheck): boolean {
@@ -147,6 +160,7 @@ export class BatchLoop {
   submit(pending: PendingRequest): void {
     const { env } = this.#deps;
     if (pending.request.spec === SNAPSHOT_OPEN) this.#clusterSnapshots.submit(pending);
+    else if (pending.request.spec === KEY_VIEW) this.#keyViews.submit(pending);
     else this.#queue.add(new QueuedRequest(pending, env.random32() >>> 0));
     env.requestIteration();
   }
@@ -164,7 +178,13 @@ export class BatchLoop {
 
   /** Ends the loop and returns its requests to the router. The next coordinator finishes the running batch. */
   stop(): void {
-    this.#deps.requests().reroute(this.replica.group, [...this.#queue.takeAll(), ...this.#clusterSnapshots.takeAll()]);
+    this.#deps
+      .requests()
+      .reroute(this.replica.group, [
+        ...this.#queue.takeAll(),
+        ...this.#clusterSnapshots.takeAll(),
+        ...this.#keyViews.takeAll(),
+      ]);
     // The requests of the running batch are the oldest. They are rerouted last, because `reroute` adds at the front.
     this.#proposal?.leadershipLost();
   }

@@ -1,5 +1,5 @@
 import { assert, type GroupId } from "../../base/index.ts";
-import { type BatchId, isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
+import { type BatchId, isClientCommand, KEY_VIEW, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { OverdueCheck, Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
@@ -42,7 +42,7 @@ export class Coordinator {
   handles(group: GroupId, { spec }: Request): boolean {
     return (
       group === coordinatorOf(this.#deps.map.current) &&
-      (isClientCommand(spec.opcode) || spec === REFUSE || spec === SNAPSHOT_OPEN)
+      (isClientCommand(spec.opcode) || spec === REFUSE || spec === SNAPSHOT_OPEN || spec === KEY_VIEW)
     );
   }
 

@@ -55,6 +55,7 @@ export {
 export { CommandCounter } from "./command-counter.ts";
 export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.ts";
 export type { HotKey } from "./hot-keys.ts";
+export { ShardKeyViews } from "./key-views.ts";
 export { LogHistory } from "./log-history.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { Offers } from "./offers.ts";

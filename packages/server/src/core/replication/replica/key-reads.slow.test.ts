@@ -13,7 +13,7 @@ import {
   SHARD_KEYS,
   SLOT_KEYS,
 } from "../../execution/state-machine/index.ts";
-import { MATCH_STEPS_MAX } from "./key-reads.ts";
+import { MATCH_STEPS_MAX } from "./limits.ts";
 import { SCAN_CURSORS_MAX } from "./scan-cursors.ts";
 import { ShardLog, ShardReplica } from "./testing/shard.ts";
 

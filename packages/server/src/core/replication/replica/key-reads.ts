@@ -38,9 +38,11 @@ import {
   INDEX_STATES,
   INDEX_STATUS,
   KEY_SCAN,
+  KEY_VIEW,
   KEY_WAIT,
   type KeyScanRequest,
   LAST_BATCH,
+  LOCKED_KEY_VIEW,
   type LockingBatch,
   RANDOM_KEY,
   SEARCH,
@@ -52,17 +54,19 @@ import {
   SNAPSHOT_READ_CODEC,
   type StateMachine,
   TRANSFER_STEP_CODEC,
+  VIEW_REPLY_CODEC,
+  VIEW_REQUEST_CODEC,
 } from "../../execution/state-machine/index.ts";
 import type { Database, KeyCursor, Keyspace, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
+import { ShardKeyViews } from "./key-views.ts";
+import { MATCH_STEPS_MAX } from "./limits.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { SlotExports } from "./slot-export.ts";
 import { readSlotStats } from "./slot-stats.ts";
 import type { NodeServices, ReplicaView, Request } from "./types.ts";
 
-/** The pattern matching steps that one read may take. A pathological pattern ends the scan step early. */
-export const MATCH_STEPS_MAX = 500_000;
 /** A reply ends after keys of this total size. The limit has room for SMALL_SLOT_KEYS keys of any length. */
 const REPLY_KEYS_BYTES_MAX = SMALL_SLOT_KEYS * KEY_BYTES_MAX;
 /** RANDOMKEY skips at most this many keys of a slot, so in a larger slot it chooses among the first ones. */
@@ -115,6 +119,7 @@ export class KeyReads {
   readonly #node: NodeServices;
   readonly #replica: ReadReplica;
   readonly #cursors: ScanCursors;
+  readonly #views: ShardKeyViews;
   readonly blockedClients: BlockedClients;
   readonly exports: SlotExports;
 
@@ -123,6 +128,7 @@ export class KeyReads {
     this.#replica = replica;
     this.exports = new SlotExports(node, replica);
     this.#cursors = new ScanCursors(node.env);
+    this.#views = new ShardKeyViews(node, replica);
     this.blockedClients = new BlockedClients(node, () => replica.stateMachine);
   }
 
@@ -144,6 +150,13 @@ export class KeyReads {
     if (spec === SNAPSHOT_READ) {
       const read = SNAPSHOT_READ_CODEC.decode(args[0] as Uint8Array);
       return this.#replica.clusterSnapshots.read(read, (reply) => done(reply, false));
+    }
+    if (spec === KEY_VIEW || spec === LOCKED_KEY_VIEW) {
+      return this.#views.handle(
+        VIEW_REQUEST_CODEC.decode(args[0] as Uint8Array),
+        (database) => this.#nowIn(database, clockMs),
+        (reply, awaitsLogTime = false) => done(bulk(VIEW_REPLY_CODEC.encode(reply)), awaitsLogTime),
+      );
     }
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
     if (spec === SEARCH || spec === INDEX_STATUS || spec === INDEX_STATE)

@@ -9,3 +9,6 @@ export const SNAPSHOT_KEEPALIVE_TICKS = 40;
  * ever.
  */
 export const SNAPSHOT_STORE_WAIT_TICKS_MAX = 12_000;
+
+/** The pattern matching steps that one read may take. A pathological pattern ends the scan step early. */
+export const MATCH_STEPS_MAX = 500_000;

@@ -11,6 +11,7 @@ const AWAITED_OPCODES: ReadonlySet<number> = new Set([
   Opcode.time,
   Opcode.clearKeys,
   Opcode.keyScan,
+  Opcode.keyView,
   Opcode.shardKeys,
   Opcode.slotKeys,
   Opcode.randomKey,

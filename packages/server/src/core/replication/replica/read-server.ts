@@ -451,9 +451,10 @@ export class ReadServer {
     const { request, args } = pending.read;
     // A scan or a count may include any key, so it waits for the cross-shard batch that holds locks when it arrives,
     // but for a later one only if `KeyReads` asks for that. Scans, counts and RANDOMKEY have the opcodes below
-    // `keyWait`, except for the statistics of slots and the reads of indexes.
+    // `keyWait`, except for the statistics of slots, the reads of indexes and the views of keys.
     const { opcode } = request.spec;
-    const seesAllKeys = opcode < Opcode.keyWait || opcode === Opcode.slotStats || opcode >= Opcode.search;
+    const seesAllKeys =
+      opcode < Opcode.keyWait || opcode === Opcode.slotStats || (opcode >= Opcode.search && opcode <= Opcode.keyView);
     const mayMeetLocks = !pending.allowStale && pending.awaitedBatch === undefined && seesAllKeys;
     if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
     // The time is fixed for the same reason as in `#runWithin`.

@@ -18,6 +18,7 @@ import { clusterScan } from "./cluster-scan.ts";
 import { suspensionHandlers } from "./expiry-suspension.ts";
 import { functionHandlers } from "./functions.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
+import { countAtOneMoment, seesOneMoment } from "./one-moment.ts";
 import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
 import { ShardOperations } from "./shard-operations.ts";
@@ -163,7 +164,8 @@ export function keyspaceHandlers(
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     clusterscan: (args, client) => clusterScan(args, client, node, uptimeMs),
-    dbsize: (_, client) => dbsize(client, node),
+    dbsize: (_, client) =>
+      seesOneMoment(client, node) ? countAtOneMoment(client.database ?? 0, node) : dbsize(client, node),
     flushall: (args, client) => clearKeys(args, client, node, operations, true),
     flushdb: (args, client) => clearKeys(args, client, node, operations, false),
     ...functionHandlers(node),

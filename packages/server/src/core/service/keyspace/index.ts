@@ -5,6 +5,7 @@
  * Invariants
  * - A command on the whole keyspace reads a bounded number of keys per request, buffers a bounded reply, and finishes
  *   within a bounded time. At that time limit, SCAN returns what it has found so far.
+ * - Except on the cluster port, KEYS and DBSIZE see all shards at one moment (`one-moment.ts`).
  * - SCAN returns every key that exists during the whole iteration (`scan.ts` explains why). The connection keeps no
  *   state for it.
  * - On the cluster port, a command covers only the shards that this node leads, because cluster clients ask every node.

@@ -14,8 +14,10 @@ import {
   replyBytes,
   replyLimitText,
 } from "../../execution/commands/index.ts";
+import type { KeySelection, ViewReply } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type Listing, planListing, slotOfPattern } from "./listing.ts";
+import { ATTEMPTS_MAX, askShard, closeView, KEPT_CHANGING, openViews, seesOneMoment } from "./one-moment.ts";
 import { MUST_WAIT, ReplyReservation } from "./reply-reservation.ts";
 import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
 import type { KeyspaceClient, ShardSlots } from "./shards.ts";
@@ -34,18 +36,23 @@ const WAITED_TOO_LONG: Reply = noEffectError(
 );
 const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
+function newPacker(): Packer {
+  const packer = new Packer();
+  packer.begin({ replyBytesMax: Number.POSITIVE_INFINITY });
+  return packer;
+}
+
 /** Collects the keys of one attempt, until all reads have finished, one has failed, or the keys do not fit. */
 class KeyCollector {
   /** The number of keys collected. */
   count = 0;
   ended = false;
-  readonly #packer: Packer = new Packer();
+  #packer: Packer = newPacker();
   readonly #memory: ReplyReservation;
   readonly #done: (result: Reply | typeof MUST_WAIT) => void;
 
   constructor(memory: ReplyReservation, done: (result: Reply | typeof MUST_WAIT) => void) {
     this.#memory = memory;
-    this.#packer.begin({ replyBytesMax: Number.POSITIVE_INFINITY });
     this.#done = done;
   }
 
@@ -54,6 +61,14 @@ class KeyCollector {
     if (failure !== undefined) return this.finish(failure);
     for (const key of keys) this.#packer.bulk(key);
     this.count += keys.length;
+  }
+
+  /** Drops the keys that have been collected. */
+  clear(): void {
+    if (this.count === 0) return;
+    this.count = 0;
+    this.#packer = newPacker();
+    this.#memory.release();
   }
 
   /** Only the first call has an effect. */
@@ -134,12 +149,52 @@ export class KeysCommand {
     const error = checkPatternLength(given, this.#node.requestLimits);
     if (error !== undefined) return error;
     const pattern = given.slice();
-    const reply = new KeysReply(this.#node, (collector) => this.#scan(pattern, client, collector));
+    const reply = new KeysReply(this.#node, (collector) => {
+      if (!seesOneMoment(client, this.#node)) return this.#scan(pattern, client, collector);
+      const only = slotOfPattern(pattern);
+      const slots = only === undefined ? ALL_SLOTS : { from: only, to: only };
+      this.#readViews({ database: client.database ?? 0, slots, pattern }, collector, this.#uptimeMs() + KEYS_MS_MAX, 1);
+    });
     this.#node.admission.replies.keysCommands.acquire(reply);
     return reply;
   }
 
-  /** Scans all shards concurrently, each with one request at a time. */
+  /** Reads views of all shards concurrently. If a view is lost, because its leader has changed, all begin again. */
+  #readViews(selection: KeySelection, collector: KeyCollector, untilMs: number, attempt: number): void {
+    const node = this.#node;
+    let pending = 0;
+    let isAbandoned = false;
+    const retry = (): void => {
+      isAbandoned = true;
+      if (collector.ended) return;
+      if (attempt >= ATTEMPTS_MAX) return collector.finish(KEPT_CHANGING);
+      collector.clear();
+      this.#readViews(selection, collector, untilMs, attempt + 1);
+    };
+    const onPage = (shard: GroupId, page: ViewReply): void => {
+      if (!isAbandoned && page.status !== "ok") retry();
+      if (!isAbandoned && !collector.ended) collector.add(page.keys);
+      if (page.next !== undefined && this.#uptimeMs() >= untilMs) collector.finish(TOO_LONG);
+      if (isAbandoned || collector.ended) return closeView(node, shard, page);
+      if (page.next === undefined) {
+        pending -= 1;
+        if (pending === 0) collector.finish();
+        return;
+      }
+      askShard(node, shard, { action: "read", id: page.id, after: page.next }, (reply) => {
+        if (!("type" in reply)) onPage(shard, reply);
+        else if (!isAbandoned) collector.finish(reply);
+      });
+    };
+    openViews(selection, attempt > 1, node, (views) => {
+      if (views === undefined) return retry();
+      if ("type" in views) return collector.finish(views);
+      pending = views.size;
+      for (const [shard, page] of views) onPage(shard, page);
+    });
+  }
+
+  /** Scans all shards concurrently, each with one request at a time. Each step sees another moment. */
   #scan(pattern: Uint8Array, client: KeyspaceClient, collector: KeyCollector): void {
     const until = this.#uptimeMs() + KEYS_MS_MAX;
     let pending = 0;

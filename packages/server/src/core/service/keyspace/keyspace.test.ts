@@ -1,15 +1,18 @@
 import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
-import { hasMultiSlotFlag, REQUEST_LIMITS, type Slot, utf8Bytes } from "../../base/index.ts";
+import { ALL_SLOTS, hasMultiSlotFlag, REQUEST_LIMITS, type Slot, utf8Bytes } from "../../base/index.ts";
 import { bulk, errorReply, NIL, OK, type Reply } from "../../execution/commands/index.ts";
 import {
   CLEAR_KEYS,
   decodeLastSlot,
+  EMPTY_VIEW_REPLY,
   encodeKeyScanReply,
   encodeSlotStats,
   KEY_SCAN,
   RANDOM_KEY,
   SLOT_STATS,
+  VIEW_REPLY_CODEC,
+  VIEW_REQUEST_CODEC,
 } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
 import type { Shown } from "../connection/testing/fake-client.ts";
@@ -93,7 +96,7 @@ test("a SCAN that finds nothing returns a cursor after a bounded number of reads
 
 test("SCAN, KEYS, DBSIZE and RANDOMKEY fail if a shard does not reply", () => {
   const { node, client } = filled();
-  node.reply = ({ slot }) => (slot >= 8192 ? NO_LEADER : undefined);
+  node.reply = ({ slot, shard }) => (slot >= 8192 || shard === 2 ? NO_LEADER : undefined);
   for (const command of ["SCAN 0", "KEYS *", "DBSIZE", "RANDOMKEY"]) {
     expect(client.ask(...command.split(" ")), command).toBe("-CLUSTERDOWN The shard has no leader");
   }
@@ -124,6 +127,8 @@ test("KEYS and GETKEYSINSLOT return no key twice when a slot restarts", () => {
     const next = reads === 3 ? undefined : { slot: slot as Slot, cursorId: 7 };
     return encodeKeyScanReply({ keys: names.map(utf8Bytes), examined: names.length, next });
   };
+  // KEYS scans only for a client that allows stale reads, and on the cluster port.
+  client.ask("READONLY");
   expect(client.ask("KEYS", "*")).toEqual(["{t}1", "{t}2", "{t}3", "{t}4"]);
   reads = 0;
   expect(client.ask("CLUSTER", "GETKEYSINSLOT", String(slot), "9")).toEqual(["{t}1", "{t}2", "{t}3", "{t}4"]);
@@ -164,13 +169,34 @@ test("invalid arguments get Redis' errors, and long patterns are rejected", () =
 test("KEYS fails above its reply limit, and recommends SCAN", () => {
   const { node, client } = world();
   node.replyLimits.readBytesMax = 33_554_432;
-  const keys = Array.from({ length: 1_000 }, () => ({ type: "bulk", bytes: new Uint8Array(1_000) }) as const);
-  const one = { type: "integer", value: 1 } as const;
-  node.reply = ({ spec }): Reply | undefined =>
-    spec === KEY_SCAN ? { type: "array", items: [one, one, one, { type: "array", items: keys }] } : undefined;
+  const keys = Array.from({ length: 1_000 }, () => new Uint8Array(1_000));
+  const page = { ...EMPTY_VIEW_REPLY, owned: [ALL_SLOTS], keys, next: { slot: 1 as Slot, key: undefined } };
+  const actions: string[] = [];
+  node.reply = ({ args }) => {
+    actions.push(VIEW_REQUEST_CODEC.decode(args[0]!).action);
+    return bulk(VIEW_REPLY_CODEC.encode(page));
+  };
   expect(client.ask("KEYS", "*")).toMatch(/^-ERR the keys take more than 33554432 bytes .* together; use SCAN/);
   expect(node.admission.replies.bytes).toBe(0);
+  expect(actions.at(-1)).toBe("close");
   expect(client.ask("DBSIZE")).toBe(0);
+});
+
+test("KEYS drops its keys and begins again if a view is lost, and gives up after a few attempts", () => {
+  const { node, client } = world();
+  const first = { ...EMPTY_VIEW_REPLY, owned: [ALL_SLOTS], keys: [utf8Bytes("old")] };
+  let losses = 1;
+  node.reply = ({ args }) => {
+    const isRead = VIEW_REQUEST_CODEC.decode(args[0]!).action === "read";
+    if (losses === 0) return undefined;
+    if (isRead) losses -= 1;
+    const next = { slot: 1 as Slot, key: undefined };
+    return bulk(VIEW_REPLY_CODEC.encode(isRead ? { ...EMPTY_VIEW_REPLY, status: "lost" } : { ...first, next }));
+  };
+  expect(client.ask("KEYS", "*")).toEqual([]);
+  losses = 100;
+  expect(client.ask("KEYS", "*")).toMatch(/^-TRYAGAIN The shards could not be read at one moment/);
+  expect(node.admission.replies.bytes).toBe(0);
 });
 
 test("commands on the whole keyspace cannot be queued after MULTI", () => {

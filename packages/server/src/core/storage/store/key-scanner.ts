@@ -1,5 +1,5 @@
-import { compareBytes, coverageProbe, latin1, SCAN_STEP_BYTES, type Slot } from "../../base/index.ts";
-import type { Engine, Env, RangeResult } from "../../env/index.ts";
+import { compareBytes, coverageProbe, latin1, type PrefixId, SCAN_STEP_BYTES, type Slot } from "../../base/index.ts";
+import type { Engine, EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
 import type { Lifecycle } from "./lifecycle.ts";
@@ -22,6 +22,7 @@ import {
   Word,
 } from "./rows/row-layout.ts";
 import type { KeyCursor, KeyRange, ScannedKey, ScannedKeys } from "./types.ts";
+import type { UnflushedKeys } from "./unflushed-keys.ts";
 
 /** Comparing a byte of a key and converting it to text costs about as much as copying this many bytes. */
 const KEY_BYTE_WORK = 16;
@@ -43,7 +44,17 @@ interface UnflushedRow {
   readonly row: RowMetadata | undefined;
 }
 
+/** The keys of a database as they were at an earlier moment. */
+export interface ScanSource {
+  readonly prefix: PrefixId;
+  readonly snapshot: EngineSnapshot;
+  readonly unflushed: UnflushedKeys;
+  isLost(): boolean;
+}
+
 interface ScanRequest {
+  /** The default is the present state. */
+  readonly source?: ScanSource;
   readonly lifecycle: Lifecycle;
   readonly database: MemoryDatabase;
   readonly range: KeyRange;
@@ -76,6 +87,7 @@ export class KeyScanner {
   }
 
   scan(request: ScanRequest): void {
+    if (request.source?.isLost() === true) return request.done(undefined);
     if (this.#reading < KEY_SCANS_IN_FLIGHT_MAX) return this.#start(request);
     coverageProbe("store: key scan queued");
     this.#waiting.push(request);
@@ -86,15 +98,15 @@ export class KeyScanner {
       const request = this.#waiting.shift();
       if (request === undefined) return;
       // A dropped keyspace has lost its unflushed rows, and the engine's rows alone are not a valid state.
-      if (request.lifecycle.state === "dropped") request.done(undefined);
+      if (request.lifecycle.state === "dropped" || request.source?.isLost() === true) request.done(undefined);
       else if (request.lifecycle.state !== "corrupt") this.#start(request);
     }
   }
 
   #start(request: ScanRequest): void {
-    const { lifecycle, database, range, done } = request;
+    const { lifecycle, database, range, done, source } = request;
     const { after, toSlot, keysMax, withExpiries, valueBytesMax } = range;
-    const { prefix } = database;
+    const { prefix } = source ?? database;
     const { corruptionCount } = lifecycle;
     const [offset, rowClass] = placementOf(range);
     const { keyPrefix = "" } = range;
@@ -109,23 +121,25 @@ export class KeyScanner {
     const end = endOfPrefix(rowKey(prefix, (toSlot + offset) as Slot, rowClass, keyPrefix));
     // A cursor that another range has left can lie beyond the prefix.
     if (compareBytes(from, end) > 0) return this.#start({ ...request, range: { ...range, keyPrefix: "" } });
-    const unflushed = this.#findUnflushed(database, range, nameOf(from));
+    const unflushed = this.#findUnflushed(request, nameOf(from));
     // If the unflushed rows were truncated, the result must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
-    const snapshot = this.#engine.snapshot();
+    const snapshot = source?.snapshot ?? this.#engine.snapshot();
     this.#reading += 1;
     const values = withExpiries || valueBytesMax !== undefined;
     const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? SCAN_STEP_BYTES, values };
     const steps = range.passesTombstones === true ? {} : { stepsMax: KEY_SCAN_ENGINE_STEPS_MAX };
     snapshot.range({ from, to, ...limits, ...steps }, (result) => {
-      snapshot.close();
+      if (source === undefined) snapshot.close();
       this.#reading -= 1;
-      const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
+      const isValid =
+        lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount && source?.isLost() !== true;
       const keys = isValid ? this.#mergeWithUnflushed(request, result, unflushed, withExpiries) : undefined;
       if (keys === undefined) {
         // If the keyspace is still live, it has lost no rows. Retry under its current prefix, which may be new.
-        if (lifecycle.state === "live") this.#waiting.unshift(request);
+        if (source !== undefined) done(undefined);
+        else if (lifecycle.state === "live") this.#waiting.unshift(request);
         return this.#startWaiting();
       }
       const complete = result.complete && !unflushed.truncated;
@@ -136,7 +150,7 @@ export class KeyScanner {
   }
 
   /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
-  #findUnflushed(database: MemoryDatabase, range: KeyRange, from: string): Unflushed {
+  #findUnflushed({ database, range, source }: ScanRequest, from: string): Unflushed {
     const keyIndex = range.ofPages === true ? database.pageIndex : database.keyIndex;
     const [offset, rowClass] = placementOf(range);
     const { keysMax, toSlot } = range;
@@ -151,10 +165,10 @@ export class KeyScanner {
       last = (rows.at(-1) as UnflushedRow).name;
       endSlot = slotOf(last);
     };
-    this.#rows.eachUnflushed((owner, block, at) => {
+    const visit = (block: BlockMemory, at: number): void => {
       const flags = block.words[at + Word.flags] as number;
       const slot = slotIn(flags);
-      if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
+      if (slot > endSlot || slot < fromSlot) return;
       range.meter?.add(KEY_BYTE_WORK * keyBytesAt(block.words, at));
       // Keys are compared in place, because most of them lie outside the result and they may be long.
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
@@ -165,7 +179,12 @@ export class KeyScanner {
       const row = range.withRows === true && expiresAtMs !== undefined ? copyRowAt(block, at) : undefined;
       if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs, row }) > keysMax * 2)
         shorten();
-    });
+    };
+    if (source !== undefined) source.unflushed.each(fromSlot, (slot) => slot <= endSlot, visit);
+    else
+      this.#rows.eachUnflushed((owner, block, at) => {
+        if (owner === keyIndex) visit(block, at);
+      });
     shorten();
     return { rows, truncated: last !== undefined };
   }

@@ -9,6 +9,7 @@ import { IncomingSnapshots } from "./incoming-snapshots.ts";
 import { IndexFiles } from "./indexes/index-files.ts";
 import { KeyIndexLoader } from "./key-index-loader.ts";
 import { KeyScanner } from "./key-scanner.ts";
+import { KeyViews } from "./key-views.ts";
 import { Keyspaces } from "./keyspaces.ts";
 import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_PER_TABLE } from "./limits.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
@@ -44,6 +45,8 @@ export interface StoreParts {
   readonly keyIndexLoader: KeyIndexLoader;
   /** Lists keys in order, for commands such as SCAN. */
   readonly keyScanner: KeyScanner;
+  /** Keeps the keys of one moment, for KEYS. */
+  readonly keyViews: KeyViews;
   /** Finds expired keys. */
   readonly expiryIndexReader: ExpiryIndexReader;
   /** Estimates the bytes in ranges of slots. */
@@ -118,6 +121,7 @@ export function createParts(
   const deferred = new DeferredTasks(env);
   const incomingSnapshots = new IncomingSnapshots({ ...writing, keyspaces, deferred, tableBytes });
   const pausedCompactions = new PausedCompactions({ env, flusher, writes, incomingSnapshots });
+  const keyScanner = new KeyScanner(env, engine, codec, rows);
   engine.watch({
     onFlushedToTables: (engineLogNumber) => flusher.onFlushedToTables(engineLogNumber),
     onCorruption: (corruptions, resume) => pausedCompactions.add({ corruptions, resume }),
@@ -131,7 +135,8 @@ export function createParts(
     fetches,
     keyIndexLoader,
     keyIndexShrinker: new KeyIndexShrinker(rows.keyIndexes),
-    keyScanner: new KeyScanner(env, engine, codec, rows),
+    keyScanner,
+    keyViews: new KeyViews({ env, engine, rows, keyScanner, pausedCompactions }),
     expiryIndexReader: new ExpiryIndexReader(env, engine, codec),
     sizes: new SlotSizes(engine, rows, () => keyspaces.all),
     replacedRows,

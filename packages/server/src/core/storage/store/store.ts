@@ -6,6 +6,7 @@ import {
   type ReplicaId,
   ROW_CACHE_BYTES_MAX,
   rulesAt,
+  type SlotRange,
 } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env } from "../../env/index.ts";
 import { averageExpiryOf } from "./average-expiry.ts";
@@ -28,6 +29,7 @@ import type {
   IndexStore,
   KeyRange,
   Keyspace,
+  KeyView,
   ScannedKeys,
   SlotSizeEstimator,
   SnapshotReader,
@@ -123,6 +125,7 @@ class NodeStore implements Store {
     this.#parts.replacedRows.tick();
     this.#parts.sizeScanner.tick(keyspaces.all, isDiskNearlyFull);
     const nowMs = env.monotonicMs();
+    this.#parts.keyViews.closeExpired(nowMs);
     rows.frequencies.tick(nowMs);
     rows.accessTimes.tick(nowMs);
     this.#parts.indexFiles.cache.nowSeconds = Math.floor(nowMs / 1_000);
@@ -134,6 +137,7 @@ class NodeStore implements Store {
 
   close(done: () => void): void {
     const { engine, gc, keyIndexLoader } = this.#parts;
+    this.#parts.keyViews.closeExpired(Number.POSITIVE_INFINITY);
     gc.stop();
     this.#parts.allocator.stop();
     this.#parts.sizeScanner.stop();
@@ -185,6 +189,13 @@ class NodeStore implements Store {
     const database = keyspace?.databases.get(requested.number);
     assert(keyspace !== undefined && database !== undefined, "the database belongs to a live keyspace of this store");
     keyScanner.scan({ lifecycle: keyspace.lifecycle, database, range, done });
+  }
+
+  openKeyView(keyspace: Keyspace, database: Database, slots: SlotRange): KeyView | undefined {
+    const source = this.#parts.keyspaces.require(keyspace);
+    const stored = source.databases.get(database.number);
+    assert(stored !== undefined, "the database belongs to the keyspace");
+    return this.#parts.keyViews.open(source, stored, slots);
   }
 
   // --- flushes

@@ -102,6 +102,20 @@ export interface ScannedKeys {
   readonly upTo: KeyCursor;
 }
 
+/** The keys of a database at one moment, whatever is written, flushed or cleared afterwards. */
+export interface KeyView {
+  readonly isClosed: boolean;
+  /**
+   * Like `Store.scanKeys`. `done` gets undefined if the view is closed, or its keyspace is dropped or corrupt. It may be
+   * called before this method returns.
+   */
+  scan(
+    range: Pick<KeyRange, "after" | "toSlot" | "keysMax" | "withExpiries" | "meter">,
+    done: (keys: ScannedKeys | undefined) => void,
+  ): void;
+  close(): void;
+}
+
 /** Keeps fetched rows in memory. Call `release` once the entry or read that needs the rows has run. */
 export interface Pins {
   release(): void;
@@ -428,6 +442,11 @@ export interface Store {
    * becomes corrupt. The result is decoded in one event, which takes about 2 ms for 500 keys.
    */
   scanKeys(database: Database, range: KeyRange, done: (keys: ScannedKeys | undefined) => void): void;
+  /**
+   * Keeps the keys that these slots have now, at the cost of one pass over the memtable. Returns undefined if the open
+   * views take too much memory. The caller closes the view, and so does the store if it is not read for a while.
+   */
+  openKeyView(keyspace: Keyspace, database: Database, slots: SlotRange): KeyView | undefined;
   /** True while the memtable is full. Replicas must not propose new entries then. */
   readonly full: boolean;
   /** A leader proposes only while its unapplied entries are smaller than this (see `write-throttle.ts`). */

@@ -1,18 +1,22 @@
 import { keySlot } from "@sherd/client/protocol";
-import { databaseOf, hashSlotOf, hasMultiSlotFlag, latin1, latin1Bytes } from "../../../base/index.ts";
+import { ALL_SLOTS, databaseOf, hashSlotOf, hasMultiSlotFlag, latin1, latin1Bytes } from "../../../base/index.ts";
 import { array, bulk, integer, NIL, OK, observing, type Reply } from "../../../execution/commands/index.ts";
 import { databaseIn, keyIn, nameIn } from "../../../execution/commands/testing/names.ts";
 import {
   CLEAR_KEYS,
   decodeKeyScanRequest,
   decodeLastSlot,
+  EMPTY_VIEW_REPLY,
   encodeKeyScanReply,
   KEY_SCAN,
+  KEY_VIEW,
   LAST_BATCH,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
   SWAP,
+  VIEW_REPLY_CODEC,
+  VIEW_REQUEST_CODEC,
 } from "../../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../../node/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
@@ -22,6 +26,7 @@ import type { Row } from "../../../storage/store/index.ts";
  * other requests. A position is the number of keys already returned from its slot. Patterns are ignored.
  */
 export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Request): Reply | undefined {
+  if (request.spec === KEY_VIEW) return viewReply(node, rows, request);
   const group = node.shardOf(request.slot);
   const database = databaseOf(request.slot);
   const slotOf = (key: string): Request["slot"] => keySlot(latin1Bytes(key)) as Request["slot"];
@@ -64,6 +69,22 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
     default:
       return undefined;
   }
+}
+
+/** A view has all its keys in the first reply. */
+function viewReply(node: NodeApi, rows: Map<string, Row>, { shard, args }: Request): Reply {
+  const asked = VIEW_REQUEST_CODEC.decode(args[0] as Uint8Array);
+  if ("id" in asked) return bulk(VIEW_REPLY_CODEC.encode(EMPTY_VIEW_REPLY));
+  const { from, to } = asked.action === "open" ? asked.slots : ALL_SLOTS;
+  const found = [...rows.keys()]
+    .filter((name) => databaseIn(name) === asked.database)
+    .map((name) => latin1Bytes(keyIn(name)))
+    .map((key) => ({ key, slot: keySlot(key) as Request["slot"] }))
+    .filter(({ slot }) => node.shardOf(slot) === shard && slot >= from && slot <= to)
+    .sort((a, b) => a.slot - b.slot);
+  const owned = node.map.shards.find(({ group }) => group === shard)?.slots ?? [];
+  const keys = asked.action === "open" ? found.map(({ key }) => key) : [];
+  return bulk(VIEW_REPLY_CODEC.encode({ ...EMPTY_VIEW_REPLY, owned, keyCount: found.length, keys }));
 }
 
 function countSlots(node: NodeApi, { slot, args: [last] }: Request, slots: readonly number[]): Reply {
