@@ -1,9 +1,10 @@
-/** Scans on the cluster port list every key while leaders and slots move. */
+/** SCAN, KEYS and DBSIZE on the cluster port list every key while leaders and slots move. */
 import { encodeCommand } from "@sherd/client/protocol";
-import { groupId } from "sherd/core/base";
+import { groupId, latin1 } from "sherd/core/base";
 import { OK, type Reply } from "sherd/core/execution/commands";
 import { admitNode, drainNode, emptyMap, replaceNode } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
+import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 import { ClientConnection } from "./workload/connection.ts";
@@ -42,6 +43,39 @@ class Listings extends Scenario {
 
   scanAll(): string[] {
     return this.cluster.hosts.flatMap((host) => this.scan(host)).sort();
+  }
+
+  /** Returns what a client gets that adds up KEYS and DBSIZE of these masters: "right", or the first error or mistake. */
+  survey(masters: readonly SimHost[], between?: () => void): string {
+    const keys: string[] = [];
+    let count = 0;
+    for (const host of masters) {
+      const [listed, counted] = [this.ask(host, "keys *"), this.ask(host, "dbsize")];
+      if (listed.type === "error") return listed.kind;
+      if (listed.type === "array")
+        keys.push(...listed.items.map((key) => (key.type === "bulk" ? latin1(key.bytes) : "")));
+      if (counted.type === "integer") count += Number(counted.value);
+      between?.();
+    }
+    return keys.sort().join() === KEYS.join() && count === KEYS.length
+      ? "right"
+      : `${keys.length} keys, ${count} counted`;
+  }
+
+  masters(): SimHost[] {
+    const ids = parseMasters(this.ask(this.cluster.hosts.find(({ node }) => node !== undefined)!, "cluster slots"));
+    return this.cluster.hosts.filter(({ info }) => ids.has(info.id));
+  }
+
+  /** Moves the leaderships of all shards of `from`. */
+  moveLeaders(from: SimHost, to: SimHost): void {
+    const groups = from.node!.map.shards.map(({ group }) => group).filter((one) => from.node!.replicaOf(one)!.leads);
+    from.process?.run(() => {
+      for (const group of groups) from.node!.raft.transferLeader(group, to.node!.replicaOf(group)!.id);
+      from.node!.env.requestIteration();
+    });
+    this.waitUntil("the transfers", () => groups.every((group) => to.node!.replicaOf(group)!.leads));
+    this.runFor(10);
   }
 
   losePower(host: SimHost): void {
@@ -151,4 +185,65 @@ test("FLUSHALL on a former leader clears its shard, and nothing that is written 
   scenario.transferLeader(former);
   scenario.runFor(10_000);
   expect(scenario.scan(former)).toEqual(["later"]);
+});
+
+test("with one shard, a former leader reports all keys, and only the leader is shown as a master", () => {
+  const scenario = new Listings().fill();
+  const former = scenario.leadBriefly();
+  expect([scenario.survey([former]), scenario.survey([scenario.leader()])]).toEqual(["right", "right"]);
+  expect(scenario.ask(former, "randomkey").type).toBe("bulk");
+  expect(
+    shown(scenario.ask(former, "cluster nodes"))
+      .match(/master|slave/g)
+      ?.sort(),
+  ).toEqual(["master", "slave", "slave"]);
+  expect(scenario.ask(former, `cluster replicas ${scenario.leader().info.id}`)).toMatchObject({ items: [{}, {}] });
+});
+
+test("KEYS and DBSIZE add up although shards change their leader between two replies", () => {
+  const scenario = new Listings({ shards: 6 }).fill();
+  const [first, ...others] = scenario.masters();
+  for (const to of others) {
+    const group = to.node!.map.shards.find((shard) => to.node!.replicaOf(shard.group)!.leads)!.group;
+    let hasMoved = false;
+    const move = (): void => {
+      if (hasMoved) return;
+      hasMoved = true;
+      to.process?.run(() => {
+        to.node!.raft.transferLeader(group, first!.node!.replicaOf(group)!.id);
+        to.node!.env.requestIteration();
+      });
+      scenario.waitUntil("the transfer", () => first!.node!.replicaOf(group)!.leads);
+    };
+    expect(scenario.survey([first!, ...others], move)).toBe("right");
+  }
+});
+
+test.each([3, 5])(
+  "with %d shards, the topologies from before, during and after a node's outage all add up",
+  (shards) => {
+    const scenario = new Listings({ shards }).fill();
+    const before = scenario.masters();
+    const failed = before[1]!;
+    failed.process?.crash("power");
+    scenario.runFor(5_000);
+    const during = scenario.masters();
+    expect([during.includes(failed), scenario.survey(during)]).toEqual([false, "right"]);
+    failed.start();
+    const leadsAgain = (): boolean =>
+      failed.node?.map.shards.some(({ group }) => failed.node?.replicaOf(group)?.leads) === true;
+    scenario.waitUntil("its leaderships", leadsAgain, { msMax: 90_000 });
+    expect([scenario.survey(before), scenario.survey(during)]).toEqual(["right", "right"]);
+  },
+);
+
+test("a client whose only master has lost all shards gets an error, and one with a new topology all keys", () => {
+  const scenario = new Listings({ shards: 3 }).fill();
+  const [one, other, third] = scenario.masters() as [SimHost, SimHost, SimHost];
+  scenario.moveLeaders(other, one);
+  expect(scenario.survey([one, other, third])).toBe("right");
+  scenario.moveLeaders(third, one);
+  expect([scenario.survey([one]), scenario.survey([one, other, third])]).toEqual(["right", "right"]);
+  scenario.moveLeaders(one, other);
+  expect([scenario.survey([one]), scenario.survey([other])]).toEqual(["TRYAGAIN", "right"]);
 });

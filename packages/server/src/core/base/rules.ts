@@ -365,6 +365,8 @@ const FIRST_LEVELS = {
   // Level 10: the whole keyspace
   /** Shards have views of their keys, with which KEYS and DBSIZE see one moment. */
   hasKeyViews: 10,
+  /** On the cluster port, KEYS and DBSIZE of a shard stay with one node, its lister, when its leader moves. */
+  keepsListers: 10,
   // Level 10: the RESP port as a single server
   /** The cluster map stores the parameters of CONFIG SET, and nodes run CONFIG RESETSTAT for each other. */
   sharesNodeParameters: 10,

@@ -63,7 +63,9 @@ export interface NodeApi {
   /** Returns the leader of the group as far as this node knows. The answer may be out of date. */
   leaderOf(group: GroupId): LeaderHint | undefined;
   /** Names the masters for a topology, and knows the slots that recent topologies may show at this node. */
-  readonly listingScope: Pick<ListingScope, "nameMasters" | "slots" | "slotsOfScan">;
+  readonly listingScope: Pick<ListingScope, "nameMasters" | "slots" | "slotsOfScan" | "hasOneShard"> & {
+    readonly listers: Pick<ListingScope["listers"], "listerOf" | "mayMissLister">;
+  };
   /** Returns true if `node` is this node, or if this node has a connection to `node`. */
   isUp(node: NodeId): boolean;
   /** The peers that are in a long command which they have announced, or have just finished one. */

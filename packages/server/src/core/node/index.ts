@@ -19,7 +19,8 @@
  * - `archive/` provides logs and snapshots to the archiver of a continuous backup.
  * - `cluster-map/` keeps the node's copy of the cluster map, and proposes changes to the map.
  * - `key-changes/` carries keyspace notifications and cache invalidations between nodes.
- * - `listing-scope/` remembers the slots that clients may still expect SCAN to cover on this node.
+ * - `listing-scope/` remembers the slots that clients may still expect SCAN to cover on this node, and knows
+ *   which node reports each shard in KEYS and DBSIZE.
  * - `lost-quorum/` is the node's part of `sherd cluster recover`.
  * - `status/` collects the data from which INFO, the metrics and `/status` are rendered.
  *

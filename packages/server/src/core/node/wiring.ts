@@ -274,7 +274,10 @@ export function wireNode(options: NodeOptions): NodeComponents {
 
   const bootstrapBarrier = wireBootstrapBarrier(options, map);
   const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
-  const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
+  const hints: LeaderHints = new LeaderHints(
+    { ...base, upgrade, listers: () => cluster.listingScope.listers },
+    onLeaderChange,
+  );
   const withPeers = { ...base, hints, upgrade };
   const leadership = wireLeadership(options, withPeers);
   const elections = new Elections({ ...base, leadership });

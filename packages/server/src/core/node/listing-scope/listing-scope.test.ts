@@ -44,13 +44,13 @@ class Fixture {
     return new ListingScope(
       {
         self: SELF,
-        env: { monotonicMs: () => this.nowMs },
+        env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
         disk,
         warnings: { log: (_nowMs, _level, key) => void this.warnings.push(key) },
         map: this.map,
         replicas: new Map([[HOSTED, this.#replica as Replica]]),
         log: undefined as never,
-        hints: { leaderOf, hintAgeMs: () => this.hintAgeMs },
+        hints: { leaderOf, hintAgeMs: () => this.hintAgeMs, isUp: () => true, send() {} },
         eligibility: this.eligibility,
       },
       hasRestarted,

@@ -1,10 +1,12 @@
 import { ALL_SLOTS, type GroupId, type NodeId, type SlotRange, SlotSet } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
 import { Role } from "../../raft/index.ts";
 import { allShardsOf, type ClusterMap } from "../../replication/cluster/index.ts";
 import type { LeaderEligibility, LeaderHints } from "../../replication/leadership/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
+import { type Asker, Listers } from "./listers.ts";
 import { Promotions } from "./promotions.ts";
 import { SavedSlots, type SavedSlotsDependencies } from "./saved-slots.ts";
 
@@ -24,10 +26,11 @@ const BOOTSTRAP_MS = 30_000;
 
 export interface ListingScopeDependencies extends SavedSlotsDependencies {
   readonly self: NodeId;
+  readonly env: Pick<Env, "monotonicMs" | "wallMs">;
   readonly map: Pick<LocalMap, "current" | "isCurrent">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly log: Pick<Log, "last">;
-  readonly hints: Pick<LeaderHints, "leaderOf" | "hintAgeMs">;
+  readonly hints: Pick<LeaderHints, "leaderOf" | "hintAgeMs" | "isUp" | "send">;
   readonly eligibility: Pick<LeaderEligibility, "diskFaulty" | "diskUnhealthy">;
 }
 
@@ -55,12 +58,15 @@ function slotsByShard(map: ClusterMap): Map<GroupId, SlotRange[]> {
  * all shards of which it has replicas, and saves only the other slots.
  */
 export class ListingScope {
+  readonly listers: Listers;
   readonly #deps: ListingScopeDependencies;
   readonly #saved: SavedSlots;
   readonly #promotions: Promotions = new Promotions();
   /** The last time at which this node led each shard, named itself as its master, or inherited it (see `Promotions`). */
   readonly #ledMs: Map<GroupId, number> = new Map();
   #slots: ReadonlyMap<GroupId, readonly SlotRange[]>;
+  /** The shards that topologies show. */
+  #listed: ReadonlySet<GroupId>;
   /** The slots that have left each shard. They expire together, which limits the records to one per shard. */
   readonly #departed: Map<GroupId, FormerSlots> = new Map();
   /** The slots of an earlier process at this node's address. */
@@ -75,6 +81,15 @@ export class ListingScope {
   constructor(deps: ListingScopeDependencies, hasRestarted: boolean) {
     const nowMs = deps.env.monotonicMs();
     this.#deps = deps;
+    this.listers = new Listers({
+      self: deps.self,
+      env: deps.env,
+      retentionMs: RETENTION_MS,
+      isUp: (node) => deps.hints.isUp(node),
+      isListed: (group) => this.#listed.has(group),
+      isNew: () => deps.env.monotonicMs() < this.#bootstrapEndMs,
+    });
+    this.#listed = new Set(deps.map.current.shards.map(({ group }) => group));
     this.#saved = new SavedSlots(deps);
     this.#slots = slotsByShard(deps.map.current);
     this.#inherited = { ranges: this.#saved.ranges, atMs: nowMs };
@@ -88,9 +103,10 @@ export class ListingScope {
    * itself, because no other node would know that it has to cover the shard. It returns undefined if it cannot save
    * that, and would forget it in a restart.
    */
-  nameMasters(): ReadonlyMap<GroupId, NodeId> | undefined {
+  nameMasters(asker?: Asker): ReadonlyMap<GroupId, NodeId> | undefined {
     const { self, map, eligibility } = this.#deps;
     const masters = new Map(map.current.shards.map(({ group }) => [group, this.#recentLeaderOf(group) ?? self]));
+    this.listers.onTopology(new Set(masters.values()), asker);
     const own = [...masters.keys()].filter((group) => masters.get(group) === self);
     for (const group of own) this.#record(group);
     const remote = this.#withoutHosted(new SlotSet(own.flatMap((group) => this.#slots.get(group) ?? []))).ranges();
@@ -98,6 +114,11 @@ export class ListingScope {
     // A write to a stuck disk would block the process.
     if (!eligibility.diskFaulty) this.#saved.replace(this.#slotsToSave());
     return this.#saved.includes(remote) ? masters : undefined;
+  }
+
+  /** Whether all recent topologies have one shard, and so one master. Every node can then report all keys. */
+  get hasOneShard(): boolean {
+    return this.#listed.size === 1 && this.#departed.size === 0;
   }
 
   /** Returns the slots for a command that begins now. The caller may change the set. */
@@ -118,6 +139,7 @@ export class ListingScope {
     if (this.#leads(group)) this.#record(group);
     const leader = hints.leaderOf(group)?.node;
     if (leader === undefined || !this.#slots.has(group)) return;
+    if (this.listers.onLeader(group, leader)) hints.send();
     if (!this.#promotions.onLeader(group, leader, env.monotonicMs())) return;
     for (const shard of this.#promotions.inheritedBy(self)) this.#record(shard);
   }
@@ -133,6 +155,8 @@ export class ListingScope {
       this.#departed.set(group, { ranges: ranges.ranges(), atMs });
     }
     this.#slots = slots;
+    this.#listed = new Set(map.shards.map(({ group }) => group));
+    this.listers.onMap(map.nodes);
     // A successor usually has the address of the node that it replaces, and cannot know what that node has led.
     if (map.membership?.leaving.some(({ successor }) => successor === this.#deps.self) === true)
       this.#inherited = { ranges: [ALL_SLOTS], atMs };

@@ -73,6 +73,12 @@ export interface LeaderHintsDependencies {
   readonly executionLoad: ExecutionLoad;
   readonly catchUp: CatchUp;
   readonly quiescence: Quiescence;
+  /** The nodes that report the shards' keys on the cluster port (`node/listing-scope/listers.ts`). */
+  readonly listers?: () => {
+    choose(hints: readonly GroupHint[]): ReadonlyMap<GroupId, NodeId>;
+    /** Returns true if this node must send its own hints. */
+    onHint(hint: GroupHint, leader: NodeId, lister: NodeId): boolean;
+  };
 }
 
 /**
@@ -82,6 +88,7 @@ export interface LeaderHintsDependencies {
  * - the leader's last log index, and its group's format level
  * - whether each replica with indexes can answer searches
  * - which replicas lag in applying, and by how much
+ * - which node reports each shard's keys on the cluster port, if that is not its leader
  * - the node's map version, clock and format levels, and whether it is eligible to lead and has the capacity
  *
  * Any hint may be lost or delayed, so correctness never depends on one.
@@ -265,7 +272,8 @@ export class LeaderHints {
     const wallMs = env.wallMs();
     const state = { mapVersion: map.version, isIneligible, isOverloaded: executionLoad.isOverloaded, wallMs };
     const ofReplicas = { voteOnlyGroups, ...(indexStates && { indexStates }), ...(applyLagsMs && { applyLagsMs }) };
-    const hints = { ...state, ...ofReplicas, groups, levels, hashSeeds };
+    const listers = this.#deps.listers?.().choose(groups);
+    const hints = { ...state, ...ofReplicas, groups, levels, hashSeeds, ...(listers?.size && { listers }) };
     const message = encodeHints(hints);
     for (const node of nodes) {
       if (node === self || !links.isUp(node)) continue;
@@ -311,7 +319,12 @@ export class LeaderHints {
     const reportedMs = reportsOffsets ? (hints.clockOffsetMs ?? 0) : undefined;
     if (hints.wallMs !== undefined) this.#deps.clock.heard(from, hints.wallMs, nowMs, reportedMs);
     this.#deps.quiescence.heard(from, nowMs);
-    for (const hint of hints.groups) this.#receive(from, hint, nowMs);
+    let mustSend = false;
+    for (const hint of hints.groups) {
+      if (this.#deps.listers?.().onHint(hint, from, hints.listers?.get(hint.group) ?? from) === true) mustSend = true;
+      this.#receive(from, hint, nowMs);
+    }
+    if (mustSend) this.send();
   }
 
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {

@@ -97,6 +97,8 @@ export interface Hints {
   readonly indexStates?: ReadonlyMap<GroupId, IndexState>;
   /** The estimated lag in applying of each of the sender's replicas that lags. It is sent only with `hashSeeds`. */
   readonly applyLagsMs?: ReadonlyMap<GroupId, number>;
+  /** The listers of those of the sender's shards that it does not list itself. It is sent only with `hashSeeds`. */
+  readonly listers?: ReadonlyMap<GroupId, NodeId>;
 }
 
 /** A Pub/Sub message. Channels and shard channels have separate namespaces. */
@@ -267,7 +269,7 @@ export function encodeHints(hints: Hints): Uint8Array {
   out.u64(Math.max(0, Math.floor(hints.wallMs)));
   // These fields follow those that older versions read, so older versions ignore them.
   for (const { last } of hints.groups) if (last !== undefined) out.u64(last);
-  const { levels, applyLagsMs } = hints;
+  const { levels, listers, applyLagsMs = listers && new Map<GroupId, number>() } = hints;
   // Older releases know no lag. They give no leadership to a vote-only replica, so a laggard is listed as one too.
   const voteOnlyGroups = [...(hints.voteOnlyGroups ?? []), ...(applyLagsMs?.keys() ?? [])];
   if (voteOnlyGroups.length === 0 && levels === undefined) return out.view();
@@ -289,7 +291,26 @@ export function encodeHints(hints: Hints): Uint8Array {
   out.u64(Math.round(Math.abs(clockOffsetMs)));
   if (indexStates !== undefined) encodeIndexStates(out, indexStates);
   if (applyLagsMs !== undefined) encodeApplyLags(out, applyLagsMs);
+  if (listers !== undefined) encodeListers(out, listers);
   return out.view();
+}
+
+function encodeListers(out: ByteWriter, listers: ReadonlyMap<GroupId, NodeId>): void {
+  out.u32(listers.size);
+  for (const [group, node] of listers) {
+    out.u32(group);
+    out.block(utf8Bytes(node));
+  }
+}
+
+function decodeListers(input: ByteReader): Map<GroupId, NodeId> {
+  const listers = new Map<GroupId, NodeId>();
+  for (let left = input.u32(); left > 0; left -= 1) {
+    const [group, id] = [groupId(input.u32()), utf8(input.block())];
+    if (!isHexId(id)) throw new RangeError("an invalid node id");
+    listers.set(group, nodeId(id));
+  }
+  return listers;
 }
 
 function encodeApplyLags(out: ByteWriter, lagsMs: ReadonlyMap<GroupId, number>): void {
@@ -385,7 +406,8 @@ export function decodeHints(input: ByteReader): Hints {
   const clock = input.remaining > 0 ? { clockOffsetMs: (input.u8() === 1 ? -1 : 1) * input.u64() } : {};
   const indexes = input.remaining > 0 ? { indexStates: decodeIndexStates(input) } : {};
   const lags = input.remaining > 0 ? decodeApplyLags(input, voteOnlyGroups) : {};
-  const further = { hashSeeds, ...load, ...clock, ...indexes, ...lags };
+  const listers = input.remaining > 0 ? { listers: decodeListers(input) } : {};
+  const further = { hashSeeds, ...load, ...clock, ...indexes, ...lags, ...listers };
   return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, ...further };
 }
 

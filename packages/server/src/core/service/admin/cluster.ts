@@ -25,8 +25,8 @@ const NO_TOPOLOGY = noEffectError(
   "This node knows no leader of a shard, and its disk is slow or full. Ask another node for the topology",
 );
 
-function topologyReply(node: NodeApi, replyOf: (masters: Masters) => Reply): Reply {
-  const masters = node.listingScope.nameMasters();
+function topologyReply(node: NodeApi, client: object, replyOf: (masters: Masters) => Reply): Reply {
+  const masters = node.listingScope.nameMasters(client);
   return masters === undefined ? NO_TOPOLOGY : replyOf(masters);
 }
 
@@ -144,20 +144,24 @@ const rangeText = ({ from, to }: SlotRange): string => (from === to ? String(fro
 /**
  * CLUSTER NODES. A Redis node leads or follows one shard, whereas a sherd node does both, for several. Each node is
  * shown as the master of the slots that it currently leads, which is what clients and redis-benchmark expect.
+ *
+ * With one shard, the other nodes are shown as replicas. Each of them reports all keys, so clients must not add them up.
  */
 function nodes(node: NodeApi, masters: Masters): string {
   const led = slotsLed(node, masters);
+  const [onlyMaster] = masters.size === 1 ? masters.values() : [];
   let text = "";
   for (const { id, addresses } of node.map.nodes.values()) {
     const self = id === node.id;
     const up = isReachable(node, id);
-    const flags = `${self ? "myself," : ""}master${up ? "" : ",fail?"}`;
+    const master = id === onlyMaster ? undefined : onlyMaster;
+    const flags = `${self ? "myself," : ""}${master === undefined ? "master" : "slave"}${up ? "" : ",fail?"}`;
     const epoch = Math.max(
       0,
       ...node.map.shards.filter((shard) => node.leaderOf(shard.group)?.node === id).map((shard) => shard.epoch),
     );
     const where = `${addresses.host}:${addresses.clusterPort}@${addresses.peerPort}`;
-    const line = [id, where, flags, "-", 0, 0, epoch, up ? "connected" : "disconnected"];
+    const line = [id, where, flags, master ?? "-", 0, 0, epoch, up ? "connected" : "disconnected"];
     text += `${[...line, ...(led.get(id) ?? []).map(rangeText)].join(" ")}\n`;
   }
   return text;
@@ -217,9 +221,15 @@ function nodeNamed(name: Uint8Array, node: NodeApi): NodeId | undefined {
   return node.map.nodes.has(id) ? id : undefined;
 }
 
-/** The list is always empty. Replication is per shard, so no node is the replica of another node. */
-const replicas = (name: Uint8Array, node: NodeApi): Reply =>
-  nodeNamed(name, node) === undefined ? unknownNode(name) : array([]);
+/** Returns the lines of CLUSTER NODES that name this master. With several shards, no node is the replica of another. */
+function replicas(name: Uint8Array, node: NodeApi, client: object): Reply {
+  const id = nodeNamed(name, node);
+  if (id === undefined) return unknownNode(name);
+  return topologyReply(node, client, (masters) => {
+    const lines = nodes(node, masters).split("\n");
+    return array(lines.filter((line) => line.split(" ")[3] === id).map(bulkText));
+  });
+}
 
 function failureReports(name: Uint8Array, node: NodeApi): Reply {
   const id = nodeNamed(name, node);
@@ -231,7 +241,7 @@ function finishUpgrade(names: readonly Uint8Array[], node: NodeApi): Reply {
   return problem === undefined ? OK : err(problem);
 }
 
-export function clusterHandlers(sources: AdminSources): NodeHandlers<unknown> {
+export function clusterHandlers(sources: AdminSources): NodeHandlers<object> {
   const { node } = sources;
   return {
     ...memberHandlers(sources),
@@ -242,10 +252,10 @@ export function clusterHandlers(sources: AdminSources): NodeHandlers<unknown> {
     "cluster|links": () => links(node),
     "cluster|myid": () => bulkText(node.id),
     "cluster|myshardid": () => bulkText(node.id),
-    "cluster|nodes": () => topologyReply(node, (masters) => verbatim(nodes(node, masters))),
-    "cluster|replicas": ([name]) => replicas(name as Uint8Array, node),
-    "cluster|shards": () => topologyReply(node, (masters) => shards(sources, masters)),
-    "cluster|slaves": ([name]) => replicas(name as Uint8Array, node),
-    "cluster|slots": () => topologyReply(node, (masters) => slots(node, masters)),
+    "cluster|nodes": (_, client) => topologyReply(node, client, (masters) => verbatim(nodes(node, masters))),
+    "cluster|replicas": ([name], client) => replicas(name as Uint8Array, node, client),
+    "cluster|shards": (_, client) => topologyReply(node, client, (masters) => shards(sources, masters)),
+    "cluster|slaves": ([name], client) => replicas(name as Uint8Array, node, client),
+    "cluster|slots": (_, client) => topologyReply(node, client, (masters) => slots(node, masters)),
   };
 }

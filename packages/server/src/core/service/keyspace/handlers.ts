@@ -1,4 +1,12 @@
-import { type GroupId, latin1, latin1Bytes, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  ALL_SLOTS,
+  type GroupId,
+  latin1,
+  latin1Bytes,
+  SCAN_STEP_KEYS_MAX,
+  SLOT_COUNT,
+  type Slot,
+} from "../../base/index.ts";
 import {
   AsyncReply,
   err,
@@ -18,11 +26,12 @@ import { clusterScan } from "./cluster-scan.ts";
 import { suspensionHandlers } from "./expiry-suspension.ts";
 import { functionHandlers } from "./functions.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
+import { type Listing, planListing, planShare, withOneShardInScope } from "./listing.ts";
 import { countAtOneMoment, seesOneMoment } from "./one-moment.ts";
 import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
 import { ShardOperations } from "./shard-operations.ts";
-import { errorAmong, type KeyspaceClient, oneSlotPerShard, sendToShard, sendToShards, slotsToRead } from "./shards.ts";
+import { errorAmong, type KeyspaceClient, oneSlotPerShard, sendToShard, sendToShards } from "./shards.ts";
 import { slotStatsHandlers } from "./slot-stats.ts";
 
 /** RANDOMKEY scans for a key after it has drawn only expired keys from this many shards. */
@@ -32,26 +41,19 @@ const SCAN_COUNT = ["COUNT", `${SCAN_STEP_KEYS_MAX}`].map(latin1Bytes);
 /** Runs SCAN with these arguments. */
 type ScanStep = (args: readonly Uint8Array[]) => Reply | AsyncReply;
 
-/**
- * Counts the keys of each shard in the client's scope. If a count fails, the reply is that error and `done` is not
- * called.
- */
+/** Counts the keys of each shard of the listing. If a count fails, the reply is that error and `done` is not called. */
 function countAll(
-  client: KeyspaceClient,
+  { ranges, reader }: Listing,
   node: NodeApi,
-  done: (asyncReply: AsyncReply, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
-): AsyncReply {
-  const asyncReply = new AsyncReply();
-  slotsToRead(client, node, (ranges) => {
-    if ("type" in ranges) return asyncReply.complete(ranges);
-    const shards = oneSlotPerShard(ranges);
-    sendToShards(client, node, SHARD_KEYS, [], shards, (counts) => {
-      const failed = errorAmong(counts);
-      if (failed !== undefined) asyncReply.complete(failed);
-      else done(asyncReply, counts, shards);
-    });
+  asyncReply: AsyncReply,
+  done: (counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
+): void {
+  const shards = oneSlotPerShard(ranges);
+  sendToShards(reader, node, SHARD_KEYS, [], shards, (counts) => {
+    const failed = errorAmong(counts);
+    if (failed !== undefined) asyncReply.complete(failed);
+    else done(counts, shards);
   });
-  return asyncReply;
 }
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
@@ -59,11 +61,10 @@ const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(rep
 /**
  * Implements DBSIZE once slots have moved. It counts by ranges of slots, so that a moving slot is counted only once.
  */
-function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
-  const asyncReply = new AsyncReply();
-  let [sum, pending] = [0, 0];
+function countByRanges({ ranges, reader }: Listing, node: NodeApi, asyncReply: AsyncReply): void {
+  let [sum, pending] = [0, ranges.length];
   const count = (from: number, to: number): void =>
-    sendToShard(client, node, SLOT_KEYS, from as Slot, [encodeLastSlot(to)], (reply) => {
+    sendToShard(reader, node, SLOT_KEYS, from as Slot, [encodeLastSlot(to)], (reply) => {
       if (asyncReply.reply !== undefined) return;
       if (reply.type !== "array") return asyncReply.complete(reply);
       const [keys, next] = reply.items.map(countOf) as [number, number];
@@ -72,22 +73,25 @@ function countByRanges(client: KeyspaceClient, node: NodeApi): AsyncReply {
       pending -= 1;
       if (pending === 0) asyncReply.complete(integer(sum));
     });
-  slotsToRead(client, node, (ranges) => {
-    if ("type" in ranges || ranges.length === 0) return asyncReply.complete("type" in ranges ? ranges : integer(0));
-    pending = ranges.length;
-    for (const { from, to } of ranges) count(from, to);
+  if (pending === 0) asyncReply.complete(integer(0));
+  for (const { from, to } of ranges) count(from, to);
+}
+
+function dbsize(client: KeyspaceClient, node: NodeApi): AsyncReply {
+  if (seesOneMoment(client, node)) return countAtOneMoment(client.database ?? 0, node);
+  const asyncReply = new AsyncReply();
+  planShare(client, node, (listing) => {
+    if ("type" in listing) return asyncReply.complete(listing);
+    if (node.map.reshard !== undefined || node.map.layout !== undefined)
+      return countByRanges(listing, node, asyncReply);
+    countAll(listing, node, asyncReply, (counts) => {
+      let sum = 0;
+      for (const count of counts.values()) sum += countOf(count);
+      asyncReply.complete(integer(sum));
+    });
   });
   return asyncReply;
 }
-
-const dbsize = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
-  node.map.reshard !== undefined || node.map.layout !== undefined
-    ? countByRanges(client, node)
-    : countAll(client, node, (asyncReply, counts) => {
-        let sum = 0;
-        for (const count of counts.values()) sum += countOf(count);
-        asyncReply.complete(integer(sum));
-      });
 
 type RandomBytes = (count: number) => Uint8Array;
 
@@ -116,8 +120,14 @@ function scanForKey(step: ScanStep, draw: () => number, asyncReply: AsyncReply, 
  * Picks a shard at random, weighted by its number of keys. If its keys have been deleted or have expired, another shard
  * is tried.
  */
-const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes, step: ScanStep): AsyncReply =>
-  countAll(client, node, (asyncReply, counts, shards) => {
+const drawKey = (
+  listing: Listing,
+  node: NodeApi,
+  asyncReply: AsyncReply,
+  randomBytes: RandomBytes,
+  step: ScanStep,
+): void =>
+  countAll(listing, node, asyncReply, (counts, shards) => {
     const left = [...counts].filter(([, count]) => countOf(count) > 0);
     if (left.length === 0) return asyncReply.complete(NIL);
     let asked = 0;
@@ -129,13 +139,23 @@ const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomByt
       asked += 1;
       if (chosen === undefined || asked > RANDOM_KEY_SHARDS_MAX)
         return scanForKey(step, () => fraction(randomBytes), asyncReply, latin1Bytes("0"));
-      sendToShard(client, node, RANDOM_KEY, shards.get(chosen[0]) as Slot, [], (reply) => {
+      sendToShard(listing.reader, node, RANDOM_KEY, shards.get(chosen[0]) as Slot, [], (reply) => {
         if (reply.type === "nil") ask();
         else asyncReply.complete(reply);
       });
     };
     ask();
   });
+
+/** Handles RANDOMKEY. On the cluster port it covers the same slots as SCAN, so a former master does not reply nil. */
+function randomKey(client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes, step: ScanStep): AsyncReply {
+  const asyncReply = new AsyncReply();
+  planListing(client, node, { range: ALL_SLOTS, extra: () => node.listingScope.slots() }, (listing) => {
+    if ("type" in listing) asyncReply.complete(listing);
+    else drawKey(listing, node, asyncReply, randomBytes, step);
+  });
+  return asyncReply;
+}
 
 const INVALID_SLOT = err("Invalid slot");
 
@@ -164,12 +184,11 @@ export function keyspaceHandlers(
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     clusterscan: (args, client) => clusterScan(args, client, node, uptimeMs),
-    dbsize: (_, client) =>
-      seesOneMoment(client, node) ? countAtOneMoment(client.database ?? 0, node) : dbsize(client, node),
+    dbsize: (_, client) => dbsize(withOneShardInScope(client, node), node),
     flushall: (args, client) => clearKeys(args, client, node, operations, true),
     flushdb: (args, client) => clearKeys(args, client, node, operations, false),
     ...functionHandlers(node),
-    keys: (args, client) => keys.run(args, client),
+    keys: (args, client) => keys.run(args, withOneShardInScope(client, node)),
     randomkey: (_, client) => randomKey(client, node, randomBytes, (args) => scan(args, client, node, uptimeMs)),
     ...scriptHandlers(node),
     ...slotStatsHandlers(node),

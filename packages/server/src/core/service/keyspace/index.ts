@@ -8,9 +8,9 @@
  * - Except on the cluster port, KEYS and DBSIZE see all shards at one moment (`one-moment.ts`).
  * - SCAN returns every key that exists during the whole iteration (`scan.ts` explains why). The connection keeps no
  *   state for it.
- * - On the cluster port, a command covers only the shards that this node leads, because cluster clients ask every node.
- *   A node leaves a shard out only if it knows that another node leads it. SCAN, FLUSHALL, FLUSHDB and KEYS with a
- *   fixed hash tag also cover the slots that it has recently led (`listing.ts`).
+ * - On the cluster port, a command covers only some shards, because cluster clients ask every master (`listing.ts`).
+ *   KEYS and DBSIZE cover those whose lister is this node. The others cover the slots that this node leads or has
+ *   recently led, and leave a shard out only if they know that another node leads it.
  *
  * It does not: read rows or check expiry (the replica does).
  */

@@ -4,6 +4,7 @@ import {
   AsyncReply,
   array,
   bulk,
+  type ErrorReply,
   err,
   NOT_AN_INTEGER,
   noEffectError,
@@ -16,7 +17,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { KeySelection, ViewReply } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type Listing, planListing, slotOfPattern } from "./listing.ts";
+import { type Listing, planListing, planShare, slotOfPattern } from "./listing.ts";
 import { ATTEMPTS_MAX, askShard, closeView, KEPT_CHANGING, openViews, seesOneMoment } from "./one-moment.ts";
 import { MUST_WAIT, ReplyReservation } from "./reply-reservation.ts";
 import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
@@ -213,19 +214,18 @@ export class KeysCommand {
       });
     };
     const only = slotOfPattern(pattern);
-    // Clients concatenate the replies of all masters, but may send a pattern with a fixed tag only to its master.
-    const scope =
-      only === undefined
-        ? { range: ALL_SLOTS, extra: undefined }
-        : { range: { from: only, to: only }, extra: () => this.#node.listingScope.slots() };
-    planListing(client, this.#node, scope, (all) => {
+    const walkAll = (all: Listing | ErrorReply): void => {
       if (collector.ended) return;
       if ("type" in all) return collector.finish(all);
       const byShard = rangesByShard(all.ranges);
       pending = byShard.length;
       for (const ranges of byShard) walk({ ...all, ranges }, { slot: (ranges[0] as ShardSlots).from, cursorId: 0 });
       if (pending === 0) collector.finish();
-    });
+    };
+    // Clients concatenate the replies of all masters, but may send a pattern with a fixed tag only to its master.
+    if (only === undefined) return planShare(client, this.#node, walkAll);
+    const scope = { range: { from: only, to: only }, extra: () => this.#node.listingScope.slots() };
+    planListing(client, this.#node, scope, walkAll);
   }
 }
 

@@ -1,6 +1,14 @@
 import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
-import { ALL_SLOTS, hasMultiSlotFlag, REQUEST_LIMITS, type Slot, utf8Bytes } from "../../base/index.ts";
+import {
+  ALL_SLOTS,
+  hasMultiSlotFlag,
+  type Level,
+  REQUEST_LIMITS,
+  requestLimitsAt,
+  type Slot,
+  utf8Bytes,
+} from "../../base/index.ts";
 import { bulk, errorReply, NIL, OK, type Reply } from "../../execution/commands/index.ts";
 import {
   CLEAR_KEYS,
@@ -230,8 +238,9 @@ test("FLUSHALL on the cluster port includes shards without a known leader, which
 });
 
 test("reads on the cluster port wait for a shard's leader, so no shard is omitted or reported twice", () => {
-  const outcomes = (found: Reply | undefined): Shown[] => {
-    const { client } = inElection(found);
+  const outcomes = (found: Reply | undefined, level = 9): Shown[] => {
+    const { node, client } = inElection(found);
+    node.requestLimits = requestLimitsAt(level as Level);
     return ["DBSIZE", "SCAN 0", "KEYS *"].map((command) => client.ask(...command.split(" ")));
   };
   expect(outcomes(undefined)).toEqual([3, ["0", ["bar", "{bar}2", "foo"]], ["bar", "{bar}2", "foo"]]);
@@ -239,6 +248,9 @@ test("reads on the cluster port wait for a shard's leader, so no shard is omitte
   expect(outcomes(moved)).toEqual([2, ["0", ["bar", "{bar}2"]], ["bar", "{bar}2"]]);
   const down = "-CLUSTERDOWN The shard has no leader";
   expect(outcomes(NO_LEADER)).toEqual([down, down, down]);
+  // From level 10 on, the leader must also have named a lister.
+  const changing = expect.stringMatching(/^-TRYAGAIN The masters are changing/);
+  expect(outcomes(undefined, 10)).toEqual([changing, expect.anything(), changing]);
 });
 
 test("CLUSTER SLOT-STATS on the cluster port waits for a shard's leader, so only one node reports a slot", () => {

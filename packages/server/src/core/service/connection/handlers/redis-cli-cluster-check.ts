@@ -32,7 +32,7 @@ class ClusterCheck {
  *
  * Both send INFO, CLUSTER NODES and DBSIZE to the given node. They then send DBSIZE to all other nodes, and add up the
  * results. On the RESP port, DBSIZE counts the whole cluster, so the other nodes' keys would be counted twice. These
- * wrappers detect that sequence of three commands, and make its DBSIZE count only the shards that this node leads.
+ * wrappers detect that sequence of three commands, and make its DBSIZE count only this node's share of the keys.
  */
 export function clusterCheckHandlers(
   admin: NodeHandlers<Client>,

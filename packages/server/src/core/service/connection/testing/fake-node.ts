@@ -289,6 +289,8 @@ export class FakeNode implements NodeApi {
     nameMasters: () => new Map(this.map.shards.map(({ group }) => [group, this.leaderOf(group)?.node ?? this.id])),
     slots: () => new SlotSet(this.formerSlots),
     slotsOfScan: () => this.listingScope.slots(),
+    hasOneShard: false,
+    listers: { listerOf: (group) => this.leaderOf(group)?.node, mayMissLister: () => false },
   };
 
   isVoteOnly(): boolean {
