@@ -9,7 +9,7 @@ export const pubsubCommands: readonly CommandSpec[] = defineCommands("pubsub", [
     name: "publish",
     syntax: "PUBLISH channel message",
     summary:
-      "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers on this node, or with the preset on all.",
+      "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers, which covers only this node where clients see a cluster.",
     since: "2.0.0",
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
@@ -55,7 +55,7 @@ export const pubsubCommands: readonly CommandSpec[] = defineCommands("pubsub", [
     name: "spublish",
     syntax: "SPUBLISH shardchannel message",
     summary:
-      "Sends a message to a shard channel's subscribers on all nodes. Returns the number of subscribers on this node, or with the preset on all.",
+      "Sends a message to a shard channel's subscribers on all nodes. Returns the number of subscribers, which covers only this node where clients see a cluster.",
     since: "7.0.0",
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
@@ -84,7 +84,7 @@ export const pubsubCommands: readonly CommandSpec[] = defineCommands("pubsub", [
   {
     name: "pubsub",
     syntax: "PUBSUB subcommand [argument ...]",
-    summary: "Inspects the subscriptions on this node, or with the preset on all.",
+    summary: "Inspects the subscriptions, which cover only this node where clients see a cluster.",
     since: "2.8.0",
     arity: -2,
     flags: [],
