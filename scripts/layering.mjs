@@ -88,7 +88,7 @@ const mayImport = {
     "leadership",
     "routing",
   ],
-  transport: ["env", "cluster", "messages", "node"],
+  transport: ["env", "acl", "cluster", "messages", "node"],
   resp: ["commands"],
   statistics: ["commands"],
   "event-log": ["env", "commands", "acl", "node"],
