@@ -207,6 +207,17 @@ test("KEYS drops its keys and begins again if a view is lost, and gives up after
   expect(node.admission.replies.bytes).toBe(0);
 });
 
+test.each(["DBSIZE", "KEYS *"])("%s asks the coordinator if a shard has locks, although nothing changes", (command) => {
+  const { node, client } = world({ ...two, coordinator: true });
+  node.reply = (request) => {
+    if (node.coordinated.has(request)) return NO_LEADER;
+    const owned = node.map.shards.find(({ group }) => group === request.shard)!.slots;
+    // The first shard may have applied a transaction for which the second one still waits.
+    return bulk(VIEW_REPLY_CODEC.encode({ ...EMPTY_VIEW_REPLY, owned, isLocked: request.shard === 2 }));
+  };
+  expect(client.ask(...command.split(" "))).toBe("-CLUSTERDOWN The shard has no leader");
+});
+
 test("commands on the whole keyspace cannot be queued after MULTI", () => {
   const { client } = world();
   client.ask("MULTI");
