@@ -193,22 +193,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft, node }, tls);
   recordStart(env.eventLog, config.name, config.bootCounter);
   cleanup.add("the event of the stop", () => recordStop(env.eventLog, config.name));
-  return {
-    config,
-    env,
-    scheduler,
-    tls,
-    disk,
-    network,
-    log,
-    engine,
-    store,
-    raft,
-    peers,
-    node,
-    memory,
-    parameterVersions,
-  };
+  const opened = { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };
+  return { ...opened, parameterVersions };
 }
 
 /** After a crash in between, the next start removes the permit. The other order would leave neither a permit nor a member. */

@@ -37,7 +37,6 @@ import {
   voteForgotten,
 } from "./log-bugs.ts";
 import { machineBugs } from "./machine-bugs.ts";
-import { mapEditBugs } from "./map-edit-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
 import { modelBugs } from "./model-bugs.ts";
 import { moveBugs } from "./move-bugs.ts";
@@ -490,7 +489,6 @@ export const bugs: readonly Bug[] = [
   ...applyingBugs,
   ...idleWorkerBugs,
   ...memberBugs,
-  ...mapEditBugs,
   ...modelBugs,
   ...retryBugs,
   ...archiveBugs,

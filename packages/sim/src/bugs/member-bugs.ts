@@ -5,6 +5,7 @@ import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sh
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { comparisonBugs } from "./comparison-bugs.ts";
+import { mapEditBugs } from "./map-edit-bugs.ts";
 import { oldCopyBugs } from "./old-copy-bugs.ts";
 import { recoveryBugs } from "./recovery-bugs.ts";
 import { secretBugs } from "./secret-bugs.ts";
@@ -209,6 +210,7 @@ const conflictAcknowledged: Sabotage = {
 };
 
 export const memberBugs: readonly Bug[] = [
+  ...mapEditBugs,
   {
     name: "replicas-cleared",
     what: "a node deletes replicas that their groups still need, and recreates them under the same ids",

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { REDIS_8, RedisOracle, redis8Version, redisVersion, valkeyVersion } from "../commands/testing/redis.ts";
-import { commandsOf, impliedDenials, parseAclFile, parseUser, ruleWarnings } from "./index.ts";
+import { commandsOf, impliedDenials, parseAclFile, parseUser } from "./index.ts";
 import { rulesOf, testSecrets } from "./testing/rules.ts";
 
 const allowedBy = (rules: string): string[] => [...parseUser({ name: "u", rules }).commands].map(({ name }) => name);

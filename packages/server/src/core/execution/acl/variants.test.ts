@@ -50,14 +50,20 @@ describe.each(OWN.filter(({ variantOf }) => variantOf !== undefined))("$name, a 
 test("each of sherd's own commands is a variant, or has a reason to be none", () => {
   const expected = [
     // These need the permission for the command in their arguments.
-    ...["sherd.once", "sherd.await"],
+    "sherd.once",
+    "sherd.await",
     // These only change how the connection's commands are sent, and each of those is checked.
-    ...["sherd.open", "sherd.close", "sherd.forward", "sherd.option"],
+    "sherd.open",
+    "sherd.close",
+    "sherd.forward",
+    "sherd.option",
     ...OWN.filter(({ family }) => family === "proxy").map(({ name }) => name),
     // These do the work of Redis commands that sherd lacks.
     ...["-bgrewriteaof", "-replicaof", "-client|import-source"].flatMap(impliedDenials).map((rule) => rule.slice(1)),
     // Redis has nothing like these.
-    ...["sherd.events", "sherd.lastbackup", "sherd.verify"],
+    "sherd.events",
+    "sherd.lastbackup",
+    "sherd.verify",
   ];
   const others = OWN.filter(({ variantOf }) => variantOf === undefined).map(({ name }) => name);
   expect(others.sort()).toEqual(expected.sort());
