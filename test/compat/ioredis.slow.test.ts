@@ -78,7 +78,7 @@ describe.each(CLIENTS)("ioredis, %s", (kind, connect) => {
   });
 
   test("walks over all keys", async () => {
-    // The sum of DBSIZE over the cluster ports is exact only while no leader moves.
+    // The sum of DBSIZE over the cluster ports is exact only while no node loses its last shard.
     const client = kind === "cluster" ? clusterClient(await TestCluster.start({ replicas: 1 })) : connect();
     const keys = Array.from({ length: 500 }, (_, n) => `walk:${n}`);
     await Promise.all(keys.map((key) => client.set(key, "1")));

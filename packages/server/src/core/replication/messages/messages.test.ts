@@ -136,6 +136,10 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   expect(received(encodeHints(lagging), decodeHints)).toEqual(lagging);
   const { applyLagsMs } = lagging;
   expect(received(encodeHints({ ...seeded, applyLagsMs }), decodeHints)).toMatchObject({ applyLagsMs });
+  const listers = new Map([[groupId(6), nodeId("ab".repeat(20))]]);
+  const listed = [...encodeHints(lagging), 1, 0, 0, 0, 6, 0, 0, 0, 40, 0, 0, 0, ...Buffer.from("ab".repeat(20))];
+  expect([...encodeHints({ ...lagging, listers })]).toEqual(listed);
+  expect(received(encodeHints({ ...seeded, listers }), decodeHints)).toMatchObject({ listers });
   // An older version reads the fields that it knows and ignores the rest.
   const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
   expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);
