@@ -20,7 +20,13 @@ import { growthBugs } from "./growth-bugs.ts";
 import { idleWorkerBugs } from "./idle-worker-bugs.ts";
 import { ingestionBugs } from "./ingestion-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
-import { expiryIndexLost, momentUnchecked, scanForgetsFormerSlots, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
+import {
+  expiryIndexLost,
+  keysMomentUnchecked,
+  scanForgetsFormerSlots,
+  scanSkips,
+  ttlCountStale,
+} from "./keyspace-bugs.ts";
 import { laggingReplicaBugs } from "./lagging-replica-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
@@ -392,16 +398,7 @@ export const bugs: readonly Bug[] = [
     profile: "crashes",
     breaks: "SCAN and DBSIZE match the existing keys",
   },
-  {
-    name: "keys-moment-unchecked",
-    what: "KEYS reads each shard at another moment, although keys are renamed between them",
-    make: () => momentUnchecked,
-    profile: "transactions",
-    workloads: ["tokens"],
-    commandNames: ["set"],
-    startsNew: true,
-    breaks: "KEYS sees one moment",
-  },
+  keysMomentUnchecked,
   {
     name: "expiry-index-lost",
     what: "keys with a TTL are missing from the key expiry index",

@@ -4,6 +4,7 @@ import { KEY_SCAN } from "sherd/core/execution/state-machine";
 import { ListingScope } from "sherd/core/node";
 import { ShardKeyViews } from "sherd/core/replication/replica";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 /** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */
@@ -65,6 +66,17 @@ export const momentUnchecked: Sabotage = patched(ShardKeyViews, ({ handle }) => 
     );
   },
 }));
+
+export const keysMomentUnchecked: Bug = {
+  name: "keys-moment-unchecked",
+  what: "KEYS reads each shard at another moment, although keys are renamed between them",
+  make: () => momentUnchecked,
+  profile: "transactions",
+  workloads: ["tokens"],
+  commandNames: ["set"],
+  startsNew: true,
+  breaks: "KEYS sees one moment",
+};
 
 /** Only some write batches update the count of keys with a TTL. */
 export const ttlCountStale: Sabotage = {
