@@ -9,9 +9,9 @@ import type { KeyView } from "./types.ts";
 import { UnflushedKeys } from "./unflushed-keys.ts";
 
 /** A view keeps overwritten values on disk, so it is closed this long after it was last read. */
-export const KEY_VIEW_LEASE_MS = 15_000;
+const KEY_VIEW_LEASE_MS = 15_000;
 /** No view opens while the others take this much memory. A view takes at least 64 KiB, so this limits their number too. */
-export const KEY_VIEWS_BYTES_MAX: number = 128 * MIB;
+const KEY_VIEWS_BYTES_MAX: number = 128 * MIB;
 
 interface KeyViewsDependencies {
   readonly env: Pick<Env, "monotonicMs">;
