@@ -146,6 +146,7 @@ const rangeText = ({ from, to }: SlotRange): string => (from === to ? String(fro
  * shown as the master of the slots that it currently leads, which is what clients and redis-benchmark expect.
  *
  * With one shard, the other nodes are shown as replicas. Each of them reports all keys, so clients must not add them up.
+ * They name no master, because Redisson would otherwise read stale values from them by default.
  */
 function nodes(node: NodeApi, masters: Masters): string {
   const led = slotsLed(node, masters);
@@ -154,14 +155,14 @@ function nodes(node: NodeApi, masters: Masters): string {
   for (const { id, addresses } of node.map.nodes.values()) {
     const self = id === node.id;
     const up = isReachable(node, id);
-    const master = id === onlyMaster ? undefined : onlyMaster;
-    const flags = `${self ? "myself," : ""}${master === undefined ? "master" : "slave"}${up ? "" : ",fail?"}`;
+    const role = onlyMaster === undefined || id === onlyMaster ? "master" : "slave";
+    const flags = `${self ? "myself," : ""}${role}${up ? "" : ",fail?"}`;
     const epoch = Math.max(
       0,
       ...node.map.shards.filter((shard) => node.leaderOf(shard.group)?.node === id).map((shard) => shard.epoch),
     );
     const where = `${addresses.host}:${addresses.clusterPort}@${addresses.peerPort}`;
-    const line = [id, where, flags, master ?? "-", 0, 0, epoch, up ? "connected" : "disconnected"];
+    const line = [id, where, flags, "-", 0, 0, epoch, up ? "connected" : "disconnected"];
     text += `${[...line, ...(led.get(id) ?? []).map(rangeText)].join(" ")}\n`;
   }
   return text;
@@ -221,15 +222,9 @@ function nodeNamed(name: Uint8Array, node: NodeApi): NodeId | undefined {
   return node.map.nodes.has(id) ? id : undefined;
 }
 
-/** Returns the lines of CLUSTER NODES that name this master. With several shards, no node is the replica of another. */
-function replicas(name: Uint8Array, node: NodeApi, client: object): Reply {
-  const id = nodeNamed(name, node);
-  if (id === undefined) return unknownNode(name);
-  return topologyReply(node, client, (masters) => {
-    const lines = nodes(node, masters).split("\n");
-    return array(lines.filter((line) => line.split(" ")[3] === id).map(bulkText));
-  });
-}
+/** The list is always empty. Replication is per shard, so no node is the replica of another node. */
+const replicas = (name: Uint8Array, node: NodeApi): Reply =>
+  nodeNamed(name, node) === undefined ? unknownNode(name) : array([]);
 
 function failureReports(name: Uint8Array, node: NodeApi): Reply {
   const id = nodeNamed(name, node);
@@ -253,9 +248,9 @@ export function clusterHandlers(sources: AdminSources): NodeHandlers<object> {
     "cluster|myid": () => bulkText(node.id),
     "cluster|myshardid": () => bulkText(node.id),
     "cluster|nodes": (_, client) => topologyReply(node, client, (masters) => verbatim(nodes(node, masters))),
-    "cluster|replicas": ([name], client) => replicas(name as Uint8Array, node, client),
+    "cluster|replicas": ([name]) => replicas(name as Uint8Array, node),
     "cluster|shards": (_, client) => topologyReply(node, client, (masters) => shards(sources, masters)),
-    "cluster|slaves": ([name], client) => replicas(name as Uint8Array, node, client),
+    "cluster|slaves": ([name]) => replicas(name as Uint8Array, node),
     "cluster|slots": (_, client) => topologyReply(node, client, (masters) => slots(node, masters)),
   };
 }

@@ -224,7 +224,7 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
       {
         name: "cluster|replicas",
         syntax: "CLUSTER REPLICAS node-id",
-        summary: "With one shard, returns the other nodes for its leader. Otherwise it is empty; see CLUSTER SHARDS.",
+        summary: "Returns an empty list, because shards are replicated and not whole nodes. See CLUSTER SHARDS.",
         since: "5.0.0",
         arity: 3,
         flags: ["admin", "stale"],
