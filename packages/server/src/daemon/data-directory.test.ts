@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,22 +35,35 @@ test("a node that joins as a new member keeps nothing of its attempt to bootstra
   expect(leftovers.filter((path) => existsSync(path))).toEqual([]);
 });
 
-test.each(["", "log", "store"])("an unreadable lost+found in DATA/%s is accepted and kept", async (folder) => {
-  const path = mkdtempSync(join(tmpdir(), "sherd-"));
-  const found = join(path, folder, "lost+found");
-  const user = process.geteuid?.() ?? 0;
-  onTestFinished(() => {
-    process.seteuid?.(user);
-    chmodSync(found, 0o700);
-    rmSync(path, { recursive: true });
+/** Root reads every directory unless it gives up these capabilities. Some builds of Node refuse to change the user instead. */
+const UNPRIVILEGED = process.geteuid?.() === 0 ? ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] : [];
+const OPEN_EACH = `
+  import { throws } from "node:assert";
+  import { readdirSync } from "node:fs";
+  const { openDataDirectory } = await import("${new URL("data-directory.ts", import.meta.url).href}");
+  for (const { path, found } of JSON.parse(process.argv[1])) {
+    throws(() => readdirSync(found), { code: "EACCES" });
+    const directory = await openDataDirectory(path, ${JSON.stringify(FILE)}, "a");
+    directory.recordAdmission("${"b".repeat(40)}");
+    await directory.release();
+  }`;
+
+test("an unreadable lost+found in DATA, DATA/log or DATA/store is accepted and kept", () => {
+  const places = ["", "log", "store"].map((folder) => {
+    const path = mkdtempSync(join(tmpdir(), "sherd-"));
+    const found = join(path, folder, "lost+found");
+    mkdirSync(found, { recursive: true });
+    chmodSync(found, 0);
+    onTestFinished(() => {
+      chmodSync(found, 0o700);
+      rmSync(path, { recursive: true });
+    });
+    return { path, found };
   });
-  // Root could read it.
-  chmodSync(path, 0o777);
-  process.seteuid?.(user || 65_534);
-  mkdirSync(found, { recursive: true });
-  chmodSync(found, 0);
-  const directory = await openDataDirectory(path, FILE, "a");
-  directory.recordAdmission(clusterId("b".repeat(40)));
-  await directory.release();
-  expect(existsSync(found)).toBe(true);
+  const sources = new URL("../../../../scripts/sources/register.mjs", import.meta.url).href;
+  const node = [process.execPath, "--import", sources, "--input-type=module", "--eval", OPEN_EACH];
+  const [program = "", ...args] = [...UNPRIVILEGED, ...node, JSON.stringify(places)];
+  const { status, stderr } = spawnSync(program, args, { encoding: "utf8" });
+  expect(status, stderr).toBe(0);
+  for (const { found } of places) expect(existsSync(found)).toBe(true);
 });
