@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { defaultMemoryMib } from "../daemon/default-budget.ts";
@@ -21,12 +20,6 @@ interface Address {
   readonly host: string;
   readonly port: number;
 }
-
-/**
- * The proxy starts with the first node that is ready, so that it reports no failures during an ordinary start. Without a
- * quorum no node gets ready, and the tools that repair the cluster need the RESP port too.
- */
-const PROXY_DELAY_MS_MAX = 10_000;
 
 export function register(program: Command): void {
   const command = program
@@ -115,10 +108,7 @@ async function supervise(
   );
   launcher.start();
   const finishStart = async (): Promise<void> => {
-    const patience = sleep(PROXY_DELAY_MS_MAX, undefined, { ref: false });
-    await Promise.race([launcher.serves, launcher.startupComplete, patience]);
-    if (launcher.hasEnded) return;
-    const proxyAddress = await proxy?.start();
+    const proxyAddress = await proxy?.start(launcher.startupComplete);
     if (isStopRequested) return;
     // Nodes without their proxy would leave the applications' port closed.
     if (proxy !== undefined && proxyAddress === undefined) return await launcher.stop();

@@ -76,7 +76,7 @@ export class Supervisor {
   }
 
   /** No node is running, and none will be restarted. */
-  get hasEnded(): boolean {
+  get #hasEnded(): boolean {
     return this.#nodes.every(
       (node) => !node.running && (node.supervision.state === "refused" || node.supervision.state === "stopped"),
     );
@@ -109,7 +109,7 @@ export class Supervisor {
     const states = this.#nodes.map((node) => node.supervision.state);
     if (!states.includes("starting") && !states.includes("stopped")) this.#resolveStartupComplete();
     if (states.includes("serving")) this.#resolveServes();
-    if (!this.hasEnded) return;
+    if (!this.#hasEnded) return;
     clearInterval(this.#watch);
     this.#resolveEnded();
   }

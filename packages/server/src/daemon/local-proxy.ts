@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError } from "../core/base/index.ts";
 import { PROXY_LIMITS } from "../core/proxy/index.ts";
 import { type ClusterFileNode, PORT_NAMES } from "../planning/cluster-file.ts";
@@ -5,6 +6,7 @@ import { ACCESS_VARIABLES, PROXY_VARIABLES } from "./client-variables.ts";
 import { type Child, Supervisor } from "./launcher.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 import { socketText, tryListen, withFreePorts } from "./ports.ts";
+import { READY_WAIT_MS } from "./proxy/limits.ts";
 import { RANGES } from "./proxy/settings.ts";
 import type { SettingValues } from "./settings/index.ts";
 import { tlsSettings } from "./tls.ts";
@@ -20,6 +22,30 @@ const FOREIGN_VARIABLES: readonly string[] = [
   ...Object.values(ACCESS_VARIABLES.cluster),
   ...Object.values(PROXY_VARIABLES),
 ];
+
+/** The proxy repeats a complaint for as long as its cause lasts, so the last lines suffice. */
+const HELD_LINES_MAX = 20;
+
+/** Holds back what the proxy prints at its start, when it reports every node that is still starting as a failure. */
+class HeldOutput {
+  readonly #print: (line: string) => void;
+  #held: string[] | undefined = [];
+
+  constructor(print: (line: string) => void) {
+    this.#print = print;
+  }
+
+  readonly print = (line: string): void => {
+    if (this.#held === undefined) this.#print(line);
+    else this.#held = [...this.#held, line].slice(-HELD_LINES_MAX);
+  };
+
+  /** The lines so far matter only if the proxy does not serve. */
+  release(printsHeld: boolean): void {
+    if (printsHeld) this.#held?.forEach((line) => this.#print(line));
+    this.#held = undefined;
+  }
+}
 
 /** The proxy of `sherd start`. It listens on the nodes' host, and has their protection. */
 export class LocalProxy {
@@ -63,13 +89,17 @@ export class LocalProxy {
     this.#options = options;
   }
 
-  /** Resolves with the proxy's address when it serves, or with undefined if it has been stopped or has refused to start. */
-  async start(): Promise<{ readonly host: string; readonly port: number } | undefined> {
+  /**
+   * Call it as the nodes start, so that its port is open when they are ready, and also if they find no quorum. Resolves
+   * with the proxy's address when it serves, or with undefined if it has been stopped or has refused to start.
+   */
+  async start(nodesStarted: Promise<void>): Promise<{ readonly host: string; readonly port: number } | undefined> {
     const { host } = this.#nodes[0] as ClusterFileNode;
     // A free port is picked here, so that it stays the same when the proxy is restarted.
     const picked = await withFreePorts(this.#ports.map((respPort) => ({ host, respPort })));
     if (this.#isStopped) return undefined;
-    const { sherd, print } = this.#options;
+    const { sherd } = this.#options;
+    const output = new HeldOutput(this.#options.print);
     const url = this.#nodes.map((node) => socketText(node.host, node.respPort)).join(",");
     const listen = picked.flatMap(({ respPort }) => ["--listen", socketText(host, respPort)]);
     // The nodes enforce a lower limit themselves, which CONFIG SET can raise.
@@ -80,10 +110,13 @@ export class LocalProxy {
       Object.entries(process.env).filter(([name]) => !FOREIGN_VARIABLES.includes(name)),
     );
     const command = [...sherd, "proxy", ...flags, ...protectionFlags(this.#settings)] as const;
-    const supervisor = new Supervisor([{ name: "proxy", command }], { environment, print });
+    const supervisor = new Supervisor([{ name: "proxy", command }], { environment, print: output.print });
     this.#supervisor = supervisor;
     supervisor.start();
-    await Promise.race([supervisor.serves, supervisor.ended]);
+    const isOver = Promise.race([supervisor.serves, supervisor.ended]);
+    await Promise.race([isOver, nodesStarted.then(() => sleep(READY_WAIT_MS, undefined, { ref: false }))]);
+    output.release(supervisor.readyNodes.length === 0 && !this.#isStopped);
+    await isOver;
     return supervisor.readyNodes.length > 0 ? { host, port: picked[0]?.respPort as number } : undefined;
   }
 
