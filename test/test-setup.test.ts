@@ -23,7 +23,7 @@ test("a run that requires Redis fails where the comparisons would be skipped", a
   vi.stubEnv("PATH", "");
   vi.stubEnv("SHERD_REQUIRE_REDIS", "1");
   await expect(requireRedis()).rejects.toThrow("lacks redis-server 7, valkey-server 9, redis-cli, redis-benchmark");
-  vi.stubEnv("SHERD_REQUIRE_REDIS", undefined);
+  vi.stubEnv("SHERD_REQUIRE_REDIS", "0");
   await requireRedis();
 });
 

@@ -178,7 +178,9 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
     for (const each of hosts.values()) await each.stop();
     for (const name of NODES) rmSync(host(name).path("var/lib/sherd"), { recursive: true });
     for (const { code } of await Promise.all(NODES.map((name) => install(name)))) expect(code).toBe(1);
-    await expect.poll(() => host("b").read("journal"), WAIT).toMatch(/cannot bootstrap.*restore a backup.*sherd permit/);
+    await expect
+      .poll(() => host("b").read("journal"), WAIT)
+      .toMatch(/cannot bootstrap.*restore a backup.*sherd permit/);
     for (const name of NODES)
       expect(readdirSync(host(name).path(`var/lib/sherd/${name}`))).not.toContain("bootstrapped");
 

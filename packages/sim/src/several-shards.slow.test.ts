@@ -216,7 +216,7 @@ describe("the coordinator's shard", () => {
     expect(levels()).toEqual(new Set([LEVEL_NEWEST]));
   });
 
-  test("is added when an upgrade is finished, also with a node down, and leaves atomic commands off", () => {
+  test("is added when an upgrade is finished, also with a node down, and turns atomic commands on", () => {
     const scenario = threeShards({ ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 });
     const { hosts } = scenario.cluster;
     const leader = hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads) as SimHost;
@@ -228,7 +228,7 @@ describe("the coordinator's shard", () => {
     expect(new RollingUpgrade(scenario.world, hosts, false).ask(leader, [late])).toBe(true);
     const hasLeader = ({ node }: SimHost): boolean => node?.replicaOf(groupId(4))?.leader !== undefined;
     scenario.waitUntil("a coordinator", () => scenario.others(late).every(hasLeader));
-    expect(client.ask("mset a 1 b 2", "rename a c", "config get atomic*")).toBe('["atomic-multi-key-commands" "no"]');
+    expect(client.ask("mset a 1 b 2", "rename a c", "config get atomic*")).toBe('["atomic-multi-key-commands" "yes"]');
     late.start();
     scenario.waitUntil("the late node", () => late.node?.status().ready === true && hasLeader(late));
     expect(client.ask("mget a b c")).toBe('[(nil) "2" "1"]');

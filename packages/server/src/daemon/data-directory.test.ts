@@ -62,8 +62,8 @@ test("an unreadable lost+found in DATA, DATA/log or DATA/store is accepted and k
   });
   const sources = new URL("../../../../scripts/sources/register.mjs", import.meta.url).href;
   const node = [process.execPath, "--import", sources, "--input-type=module", "--eval", OPEN_EACH];
-  const [program = "", ...args] = [...UNPRIVILEGED, ...node, JSON.stringify(places)];
-  const { status, stderr } = spawnSync(program, args, { encoding: "utf8" });
+  const [program, ...args] = [...UNPRIVILEGED, ...node, JSON.stringify(places)];
+  const { status, stderr } = spawnSync(program as string, args, { encoding: "utf8" });
   expect(status, stderr).toBe(0);
   for (const { found } of places) expect(existsSync(found)).toBe(true);
 });

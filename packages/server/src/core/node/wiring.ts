@@ -252,6 +252,21 @@ function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>
   return { writeCosts, progressCommand, commandOf };
 }
 
+/** The periodic jobs that edit the cluster map. */
+function wireMapJobs(
+  { emptyShardMs }: NodeOptions,
+  cluster: ConstructorParameters<typeof CoordinatorSetup>[0] &
+    ConstructorParameters<typeof EmptyShardRemover>[0] &
+    ConstructorParameters<typeof SecretSetup>[0],
+) {
+  return {
+    coordinatorSetup: new CoordinatorSetup(cluster),
+    emptyShards: new EmptyShardRemover(cluster, emptyShardMs),
+    safeSettings: new SafeSettings(cluster),
+    secretSetup: new SecretSetup(cluster),
+  };
+}
+
 /**
  * Constructs the components of a node (dependency injection by hand). Each component declares the fields that it needs
  * in an interface of its own, and receives an object with everything that has been constructed before it. A component
@@ -326,15 +341,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const [raftEvents, scheduler] = [new RaftEventRouter(base), new ReplicaScheduler(env)];
   const host: ReplicaHost = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
   const reconciler = new ReplicaReconciler({ ...cluster, host });
-  const coordinatorSetup = new CoordinatorSetup(cluster);
-  const emptyShards = new EmptyShardRemover(cluster, options.emptyShardMs);
-  const mapJobs = {
-    coordinatorSetup,
-    emptyShards,
-    safeSettings: new SafeSettings(cluster),
-    secretSetup: new SecretSetup(cluster),
-  };
-  const loop = new EventLoop({ ...cluster, ...mapJobs, raftEvents, scheduler, host, reconciler });
+  const loop = new EventLoop({ ...cluster, ...wireMapJobs(options, cluster), raftEvents, scheduler, host, reconciler });
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, scheduler, loop, collector };

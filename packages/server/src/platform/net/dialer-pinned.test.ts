@@ -7,11 +7,15 @@ import { PinnedCertificate, type TlsFiles } from "../tls/index.ts";
 import { TestAuthority } from "../tls/testing/authority.ts";
 import { Dialer } from "./dialer.ts";
 
-/** Starts a server that echoes once, on an address that no test certificate lists. */
+/** Starts a server that records its first input, on an address that no test certificate lists. */
 async function serve({ cert, key }: TlsFiles): Promise<{ port: number; received: string[] }> {
   const received: string[] = [];
   const server = createServer({ cert: readFileSync(cert), key: readFileSync(key) }, (socket) => {
-    socket.on("error", () => {}).once("data", (chunk: Buffer) => socket.end(received[received.push(`${chunk}`) - 1]!));
+    socket.on("error", () => {});
+    socket.once("data", (chunk: Buffer) => {
+      received.push(chunk.toString());
+      socket.end();
+    });
   });
   await once(server.listen(0, "127.0.0.9"), "listening");
   onTestFinished(() => void server.close());
