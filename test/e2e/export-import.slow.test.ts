@@ -109,7 +109,7 @@ async function write(rules: string, existing: Existing, records: readonly DataRe
   }
 }
 
-test.each(["-set -restore -eval -getrange", "-sherd.mrestore -sherd.mdump", "-sherd.forward"])(
+test.each(["-set -restore -eval -getrange +sherd.mrestore", "-sherd.mrestore -sherd.mdump", "-sherd.forward"])(
   "small keys give the same results in batches and one by one: %s",
   async (rules) => {
     const records = Array.from({ length: 300 }, (_, at) => record(`k${at}`, at % 2 ? ["a", "b"] : "v", EXPIRY_MS));
@@ -135,7 +135,6 @@ test("a key that a batch cannot store is stored or reported by itself, and a rep
 });
 
 test("a batch is right and sends each key's events, also if its keys are no longer in one shard", async () => {
-  // A change of leader can lose keyspace events.
   const cluster = await TestCluster.start({ replicas: 1 });
   const port = cluster.firstNode.respPort;
   const node = await RespConnection.open({ host: "127.0.0.1", port });
