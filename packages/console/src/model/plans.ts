@@ -27,7 +27,7 @@ export function memberSteps(action: MemberAction, { name }: NodeSummary, view: C
   if (action === "replace") {
     return [
       `The data directory of ${name} is declared lost.`,
-      `${name} may then rejoin with an empty directory. If \`sherd start\` or a host agent runs it, it rejoins by itself. Otherwise start it as before.`,
+      `${name} may then rejoin with an empty directory. If \`sherd start\` or a host agent runs it, it rejoins by itself. Otherwise start it as before, and if the cluster has a password but no node certificates, with the output of \`sherd cluster token\` in SHERD_JOIN_TOKEN.`,
       `It copies ${copies}, from the other nodes.`,
     ];
   }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { checkClusterFile, clusterIdOf, formatClusterFile } from "../planning/cluster-file.ts";
 import { grantBootstrapPermit, removeBootstrapPermit } from "./bootstrap-permit.ts";
-import { bootstrapEvidence } from "./earlier-bootstrap.ts";
+import { adviceWithoutCluster, bootstrapEvidence } from "./earlier-bootstrap.ts";
 
 const FILE = checkClusterFile(
   { cluster: "a".repeat(40), begun: true, shards: 1, replicas: 1, nodes: [{ name: "a", host: "127.0.0.1" }] },
@@ -43,6 +43,12 @@ test.for([
     writeFileSync(places.clusterFile, text);
     expect(bootstrapEvidence({ ...FILE, bootstrapUntil }, places)).toContain("has no permit");
   }
+});
+
+test("a permit is advised only where it can be given", () => {
+  const adviceIn = (names: readonly string[]) => adviceWithoutCluster(FILE, { data: directoryWith(names) });
+  expect(adviceIn([])).toContain("sherd permit");
+  expect(adviceIn([`changed-${clusterIdOf(FILE)}`])).not.toContain("sherd permit");
 });
 
 test("a permit can be given twice, and before the data directory exists", () => {

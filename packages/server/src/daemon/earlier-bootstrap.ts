@@ -52,12 +52,19 @@ export function changedMembership(file: ClusterFile, data: string): string | und
   return mark === undefined ? undefined : `${mark} says that the cluster's membership has changed since its bootstrap`;
 }
 
+/** The way to begin again where no permit can be given. */
+export const ADVICE_FOR_ANOTHER_CLUSTER =
+  "Only to begin with a new, empty cluster, use a new data directory, and unless `sherd start` runs it, a new file from `sherd plan`.";
+
 /** What an operator can do if no member answers a node that must not bootstrap. */
-export function adviceWithoutCluster({ clusterFile, data }: Places): string {
+export function adviceWithoutCluster(file: ClusterFile | undefined, { clusterFile, data }: Places): string {
+  const mayBePermitted = file !== undefined && changedMembership(file, data) === undefined;
   return [
     "If the cluster has run before, mount the volumes with its data, start its other nodes, and check their addresses.",
     "If all its data is lost, create a new cluster and restore a backup (docs/guide/backup.md, After the loss of all nodes).",
-    `Only to form a new, empty cluster, run \`sherd permit --cluster ${clusterFile} --data ${data}\` on each of its hosts, or set bootstrap.until with Helm.`,
+    mayBePermitted
+      ? `Only to form a new, empty cluster, run \`sherd permit --cluster ${clusterFile} --data ${data}\` on each of its hosts, or set bootstrap.until with Helm.`
+      : ADVICE_FOR_ANOTHER_CLUSTER,
   ].join(" ");
 }
 

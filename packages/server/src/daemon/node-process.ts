@@ -257,7 +257,7 @@ function joinState(
     otherPlans: () => (file === undefined ? [] : otherPlansOf(file, identity.plan)),
     recordPlan,
     begun: () => (file === undefined ? undefined : bootstrapEvidence(file, options)),
-    begunAdvice: adviceWithoutCluster(options),
+    begunAdvice: adviceWithoutCluster(file, options),
     onNoCluster: (why) => {
       // The program of an embedded node awaits its start, and would never learn why that does not end.
       if (host.failed !== undefined) return false;

@@ -37,7 +37,7 @@ const NODE_COMMANDS: readonly NodeCommand[] = [
     description: "let a node whose data directory is lost or corrupt rejoin under its name with an empty directory",
     command: "REPLACE-NODE",
     done: (node) =>
-      `${node} can now rejoin with an empty directory. If \`sherd start\` or a host agent runs it, it rejoins automatically. If its host agent has lost it too, run \`sherd cluster grow\`. Otherwise start it as before. It copies its data from the other nodes; ${FOLLOW}`,
+      `${node} can now rejoin with an empty directory. If \`sherd start\` or a host agent runs it, it rejoins automatically. If its host agent has lost it too, run \`sherd cluster grow\`. Otherwise start it as before, and if the cluster has a password but no node certificates, with the output of \`sherd cluster token\` in SHERD_JOIN_TOKEN. It copies its data from the other nodes; ${FOLLOW}`,
   },
   {
     name: "remove",
