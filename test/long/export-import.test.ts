@@ -242,7 +242,7 @@ test("into a store with one shard and back, with scripts and pending entries tha
   const directory = mkdtempSync(join(tmpdir(), "sherd-scripts-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, "all.jsonl");
-  const exported = await sherd("export", file, "--port", single.split(":")[1] as string);
+  const exported = await sherd("export", file, "--no-snapshot", "--port", single.split(":")[1] as string);
   expect(exported, exported.output).toMatchObject({ code: 0, output: expect.stringContaining("with 3 scripts") });
   const imported = await sherd("import", file, "--port", `${port}`);
   expect(imported, imported.output).toMatchObject({ code: 0, output: expect.stringContaining("with 3 scripts") });

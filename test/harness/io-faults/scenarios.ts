@@ -96,8 +96,8 @@ async function exportTo(name: string, options: string[], calls = /./, keys = KEY
 function testExports(): void {
   test("export of a snapshot", () => exportTo("file", [...at(sherd), "--users"]));
   test("export of sherd by SCAN", () =>
-    exportTo("file", [...at(sherd), "--user", "scanner", "--password", "secret"], /^sherd/));
-  test("export of Redis", () => exportTo("file", at(redis)));
+    exportTo("file", [...at(sherd), "--no-snapshot", "--user", "scanner", "--password", "secret"], /^sherd/));
+  test("export of Redis", () => exportTo("file", [...at(redis), "--no-snapshot"]));
   test.each([
     ["file.gz", "--format=jsonl"],
     ...(spawnSync("xz", ["--version"]).status === 0 ? [["file.xz", "--format=jsonl"]] : []),
@@ -356,7 +356,7 @@ function testOtherSources(): void {
     for (const { connection } of masters)
       await expect.poll(() => ask(connection, "CLUSTER INFO")).toContain("state:ok");
     await Promise.all([send(first, "SET b 1"), send(second, "SET a 1")]);
-    await exportTo("file", at(first), /^master/, 2);
+    await exportTo("file", [...at(first), "--no-snapshot"], /^master/, 2);
   });
 
   test("export of a stopped node", async () => {
