@@ -115,8 +115,9 @@ export class KeyspaceEvents implements EventSink {
 
   /** Call this before connections write their replies, so that a write's notifications are sent along with its reply. */
   endIteration(): void {
-    this.#sendUnplaced();
+    // An iteration serves reads after it has applied writes, so a miss follows the deletion that has caused it.
     this.#sender.sendDrafts();
+    this.#sendUnplaced();
   }
 
   #sendUnplaced(): void {
