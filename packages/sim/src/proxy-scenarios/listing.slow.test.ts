@@ -95,6 +95,7 @@ test.each([
 ])("a client that leaves during %s (%s, %i ms) counts as %i that timed out", (_name, line, waitMs, timedOut) => {
   const run = new ProxyScenario();
   const { site } = run;
+  for (const { clocks } of site.hosts) clocks.isExact = true;
   const client = run.connect();
   client.ask("PING");
   if (!line.startsWith("BLPOP"))
