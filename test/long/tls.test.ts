@@ -1,6 +1,6 @@
 /** A node with a certificate of another CA is rejected, and `sherd start` passes certificates to its nodes. */
 import { join } from "node:path";
-import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
+import { freePortRange, freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { type IssuedFiles, TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { Load } from "../harness/load.ts";
@@ -43,7 +43,7 @@ test("a node with a certificate of another CA is rejected while the others conti
 test("`sherd start` hands certificates on to its nodes", async () => {
   const authority = await TestAuthority.create();
   const files = await authority.issue("local");
-  const [resp, cluster, grpc, peer, http] = await freePorts(5);
+  const [resp, cluster, grpc, peer, http] = [await freePortRange(2), ...(await freePorts(4))];
   const ports = ["--resp-port", `${resp}`, "--cluster-port", `${cluster}`, "--grpc-port", `${grpc}`];
   const data = join(authority.directory, "data");
   const where = ["--data", data, ...ports, "--peer-port", `${peer}`, "--http-port", `${http}`];

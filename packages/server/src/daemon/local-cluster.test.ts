@@ -179,6 +179,11 @@ test("the proxy moves with the RESP port, and stays in front of nodes that are a
   expect(respPortsOf(moved)).toEqual([6500, 6501, 6502, 6503, 6504]);
 });
 
+test("a port that a node needs only because of the proxy is refused with that reason", async () => {
+  const ports = { respPort: 6400, clusterPort: 6401 };
+  await expect(open({ ...WITH_PROXY, nodes: 1, ports })).rejects.toThrow(/after the proxy's.*6401 is already/);
+});
+
 test("the port 0 gives the proxy a free port of its own, which it keeps", async () => {
   const ports = respPortsOf(await begin({ ...WITH_PROXY, ports: { respPort: 0 } }));
   expect(new Set(ports.filter((port) => (port ?? 0) > 1023)).size).toBe(4);

@@ -93,7 +93,10 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       const found = existsSync(path) ? readClusterFile(path) : undefined;
       const asked = found === undefined ? newCluster(options) : sameCluster(found, options, path);
       const placed = await withPickedPorts(asked, options.listen);
-      const file = checkClusterFile({ ...placed, begun: true }, found === undefined ? "The cluster" : path);
+      const origin = found === undefined ? "The cluster" : path;
+      const from =
+        placed.proxyPort === undefined ? origin : `${origin}, whose nodes have the RESP ports after the proxy's`;
+      const file = checkClusterFile({ ...placed, begun: true }, from);
       const respPortMode =
         options.respPortMode ?? RESP_PORT_MODES.find((mode) => existsSync(modePath(options.data, mode)));
       const keepsMode = respPortMode === "single" || file.preset !== undefined;
