@@ -15,6 +15,8 @@ export interface ConnectionHandler {
   readonly isDirect?: boolean | undefined;
   /** The client asks for this error on purpose, and checks it itself. */
   readonly provokes?: string | undefined;
+  /** A node closes a subscriber that may have missed a message, whatever its settings. */
+  readonly isSubscriber?: boolean | undefined;
   /** The node has dropped the connection. */
   readonly onDestroyed?: () => void;
   /** The node has closed its side, and all its replies have arrived. */
@@ -132,7 +134,7 @@ export class ClientConnection {
     const closesWhenCutOff = (): boolean => node?.map.settings?.closeWhenCutOff === true;
     // With this setting or after a demotion, any client must expect the end of its connection. Otherwise it would miss a reply.
     const onEnd = (): void => {
-      const mayClose = closesWhenCutOff() || node?.map.demotedAt !== undefined;
+      const mayClose = this.#handler.isSubscriber === true || closesWhenCutOff() || node?.map.demotedAt !== undefined;
       // The proxy's monitor judges whether it may close a connection.
       if ((!mayClose && !this.isProxied) || this.#broken) return;
       this.#break();

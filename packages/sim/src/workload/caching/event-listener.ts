@@ -18,6 +18,7 @@ const SETTLING_MS = 20_000;
  * may receive the same event later, after the client has reconnected to it.
  */
 export class EventListener extends PushClient {
+  protected override readonly isSubscriber: boolean = true;
   readonly #heard: Map<string, { new: number; incrby: number }> = new Map();
   #isSubscribed = false;
   /** Since when the client has been subscribed and all nodes have had the setting. */

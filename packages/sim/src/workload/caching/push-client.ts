@@ -16,6 +16,7 @@ export abstract class PushClient {
   /** The name of the host of the latest connection. Each connection to a proxy may lead to another host. */
   protected hostName = "";
   protected isStopped = false;
+  protected readonly isSubscriber: boolean = false;
   /** The handlers of the outstanding replies. */
   #waiting: ((reply: Reply) => void)[] = [];
 
@@ -59,6 +60,7 @@ export abstract class PushClient {
     this.connection = ClientConnection.openForApplication(world, this.random, host, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#reconnect(),
+      isSubscriber: this.isSubscriber,
     });
     if (this.connection === undefined) return this.start();
     // A proxy does not hide the failure of its node from a client that caches and has no library name.
