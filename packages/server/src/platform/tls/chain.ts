@@ -16,9 +16,9 @@ export const notAfterMsOf = ({ x509 }: FiledCertificate): number => Date.parse(x
 
 /** Returns the subject or, if that is empty, the alternative names. */
 export function subjectOf({ x509 }: FiledCertificate): string {
-  // Despite its declared type, `subject` is undefined if the certificate's subject is empty.
+  // An empty subject is "" in Node 26 and, despite its declared type, undefined in Node 20.
   const subject = x509.subject as string | undefined;
-  return subject?.replaceAll("\n", ", ") ?? x509.subjectAltName ?? "";
+  return subject ? subject.replaceAll("\n", ", ") : (x509.subjectAltName ?? "");
 }
 
 /** Says why a certificate is not valid at that time, if it is not. */
