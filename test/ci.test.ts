@@ -25,6 +25,8 @@ function fakeCheckout(failing = "nothing") {
   program("bin/micromamba", "exit 1");
   program(".ci/install-redis", "");
   program(".ci/install-network", "");
+  program(".ci/install-go", "");
+  program(".ci/install-helm", "");
   program(".ci/build-site", "");
   const run = (...parts: string[]) => {
     writeFileSync(join(root, "calls"), "");
