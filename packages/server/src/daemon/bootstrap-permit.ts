@@ -1,7 +1,7 @@
 /**
- * A bootstrap permit lets an empty node bootstrap although its cluster file says `begun`. Whoever creates a cluster writes
- * it next to the nodes' directories, so it is lost with the disk. A node removes it when it becomes a member.
- * Hosts that lose their data later therefore never form a second, empty cluster.
+ * A bootstrap permit is a file that allows a node without data to form a new cluster, even if the cluster file has
+ * `"begun": true`. The command that creates a cluster writes the permit next to the data directories, and a node deletes
+ * it when it becomes a member. Hosts that lose their data later have no permit, so they cannot form a second, empty cluster.
  */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
