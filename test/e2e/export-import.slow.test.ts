@@ -218,15 +218,3 @@ test("no other account can read a file with values, even if a shell has created 
   const files = readdirSync(directory).filter((name) => /(jsonl|gz|output)$/.test(name));
   expect(files.map((name) => statSync(join(directory, name)).mode & 0o777)).toEqual(commands.map(() => 0o600));
 });
-
-test("an import warns if the target may evict its keys", async () => {
-  const args = [join(newDirectory(), "one.jsonl"), "--port", `${port}`];
-  await node.call(["SET", "a", "1"]);
-  expect(await sherd("export", ...args)).toMatchObject({ code: 0 });
-  for (const ceiling of ["1gb", "0"]) {
-    expect(await node.call(["CONFIG", "SET", "max-data-size", ceiling, "maxmemory-policy", "allkeys-lru"])).toBe("OK");
-    await cluster.awaitPropagation();
-    const { code, output } = await sherd("import", ...args, "--replace");
-    expect([code, output.includes("evicts keys")], output).toEqual([0, ceiling !== "0"]);
-  }
-});

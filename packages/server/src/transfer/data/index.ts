@@ -153,4 +153,5 @@ export {
   withFieldExpiry,
 } from "./values/value.ts";
 export { EXPIRY_TOLERANCE_MS } from "./writing/compare.ts";
+export { EvictionWatch, evictionLimitOf, mustFitCeiling } from "./writing/eviction.ts";
 export { type Existing, nothingWritten, Writer, type Written } from "./writing/write.ts";

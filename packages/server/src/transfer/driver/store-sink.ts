@@ -16,9 +16,11 @@ export const storeSink =
   (store: data.Store, { existing, skipsUnsupported, mayOmitIndexes, afterKeys }: StoreSinkOptions): TransferSink =>
   async (fill, extras) => {
     const writer = await data.Writer.open(store, existing);
+    const evictions = await data.EvictionWatch.begin(store);
     const indexWriter = new data.IndexWriter(store, existing === "replace");
     const sink: data.Sink = {
       async take(records) {
+        await evictions?.before(records);
         // By now, a regular file has been validated.
         if (extras.indexes.length > 0) await indexWriter.catchUp(extras.indexes);
         await writer.take(records.filter((record) => !isSuspendedCheckpoint(record)));
@@ -27,6 +29,7 @@ export const storeSink =
     };
     await fill(sink, data.lineChecksFor(store, skipsUnsupported));
     await writer.end();
+    await evictions?.end();
     await indexWriter.catchUp(extras.indexes);
     const scripts = await data.storeScripts(store, { texts: extras.scripts });
     const functions = await data.storeFunctions(store, { texts: extras.functions }, existing === "replace");

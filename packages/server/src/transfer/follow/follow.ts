@@ -5,7 +5,14 @@ import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { ensureDirectory } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
-import { describeIndexes, describeUnknownIdentity, namingFile, type Store, warningsOfIndexes } from "../data/index.ts";
+import {
+  describeIndexes,
+  describeUnknownIdentity,
+  mustFitCeiling,
+  namingFile,
+  type Store,
+  warningsOfIndexes,
+} from "../data/index.ts";
 import {
   type Checkpoint,
   CheckpointKey,
@@ -112,6 +119,7 @@ export async function finish(options: FollowOptions): Promise<Finished> {
       await withFollowers(options, keys, masters, (followers, signal) => catchUp(followers, masters, options, signal));
       options.signal.throwIfAborted();
     }
+    await mustFitCeiling(target);
     indexes = source && (await copyIndexes(source, target, "end"));
     for (const key of keys) if (key.current !== undefined) await key.update({ phase: "releasing" });
     await resumeExpiry(

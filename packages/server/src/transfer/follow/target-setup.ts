@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError } from "../../core/base/index.ts";
-import type { Store } from "../data/index.ts";
+import { evictionLimitOf, type Store } from "../data/index.ts";
 import {
   CheckpointKey,
   type ExpiryMode,
@@ -54,8 +54,20 @@ export class TargetSetup {
     if (startsOver === true && this.#isSourceEmpty && isForced !== true)
       await mustBeEmpty(target, { only }, (key) => emptySourceError(target, key));
     if (startsOver === true) await clearTarget(target, only);
-    return expiryModeOf(this.#keys) ?? suspendExpiry(target, { only }, notify);
+    const mode = expiryModeOf(this.#keys) ?? (await suspendExpiry(target, { only }, notify));
+    if (mode !== "suspended") await mustNotEvict(target);
+    return mode;
   }
+}
+
+/** A migration can span many runs of the command, so the target's counters could not show all evictions. */
+async function mustNotEvict(target: Store): Promise<void> {
+  const limit = await evictionLimitOf(target);
+  if (limit === undefined) return;
+  const detail = `${target.name} may evict keys during the migration (maxmemory-policy ${limit.policy}).`;
+  throw new SherdError("SHERD_CONFIG_INVALID", detail, {
+    advice: "Set its maxmemory-policy to noeviction until the migration is finished, and run the command again.",
+  });
 }
 
 const emptySourceError = ({ name }: Store, key: string): SherdError =>

@@ -4,9 +4,11 @@ import { isRdb, MAGIC_BYTES } from "../../core/rdb/index.ts";
 import {
   CodeCheck,
   describeLeftOut,
+  EvictionWatch,
   type ExportHandlers,
   type ExportSummary,
   LeftOut,
+  mustFitCeiling,
   type Store,
 } from "../data/index.ts";
 import {
@@ -172,12 +174,14 @@ export async function replayFile(
         lastResort: IMPORT_AGAIN,
       });
   }
+  const evictions = await EvictionWatch.begin(store);
   const held = earlier?.held ?? (await suspendExpiry(store, options.scope, options.notify));
   try {
     const phase = found.snapshot === undefined ? "replaying" : "loading";
     if (earlier === undefined)
       await key.commit({ run: found.digest, phase, keys: 0, offset: 0, database: 0, held, omissions: 0 });
     if (key.current?.phase !== "releasing") await applyFile(key, new ByteStream(input.open()), found, options);
+    await (held === "suspended" ? mustFitCeiling(store) : evictions?.end());
     await resumeExpiry(store, options.scope, [(key.current as Checkpoint).held]);
   } catch (error) {
     if (held === "suspended")

@@ -5,10 +5,8 @@ import { Reader } from "../reading/read.ts";
 import { Source } from "../reading/source.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "../record.ts";
 import { WeightedSemaphore } from "../semaphore.ts";
-import { Info } from "../store/info.ts";
 import type { Command, Word } from "../store/replies.ts";
 import { ShardBatches } from "../store/shard-batches.ts";
-import { keyInSlot } from "../store/slot-keys.ts";
 import type { Call, Store } from "../store/store.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { smallValueOf } from "../values/small-values.ts";
@@ -85,7 +83,6 @@ export class Writer implements Sink {
       const detail = `${store.name} runs Redis ${version}, which has no SET with PXAT. Writing needs Redis 6.2 or newer.`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
-    await warnIfEvicting(store);
     const writer = new Writer(store, existing, keepsExpired);
     await writer.#open(store.database);
     return writer;
@@ -275,16 +272,6 @@ const hasExpired = ({ expiresAtMs }: DataRecord, nowMs: number): boolean =>
 /** Rejects only when all work has ended, so that no write outlives its values or its share of the budget. */
 async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
-}
-
-/** A release without `max_data_size` does not evict keys. */
-async function warnIfEvicting(store: Store): Promise<void> {
-  if (store.topology.kind !== "sherd") return;
-  const info = new Info(await store.call(keyInSlot(0), ["INFO", "memory"]));
-  if (info.refusal !== undefined)
-    return store.notify(`warning: ${store.name} does not tell whether it evicts keys (INFO): ${info.refusal}\n`);
-  if ((info.integer("max_data_size") ?? 0) === 0 || info.field("maxmemory_policy") === "noeviction") return;
-  store.notify(`warning: ${store.name} evicts keys above max-data-size. Set that to 0 if all keys must be kept.\n`);
 }
 
 async function whyKeyTooLong(key: Uint8Array, store: Store): Promise<string | undefined> {
