@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { FaultyBuild, sherd } from "@sherd/testkit";
 import { Redis } from "ioredis";
@@ -19,6 +19,11 @@ test("a replica that has computed 26 instead of 25 is found and rebuilt, and sta
   const redis = new Redis({ host, port });
   onTestFinished(() => redis.disconnect());
   const get = async (path: string): Promise<string> => (await fetch(`http://${host}:${httpPort}${path}`)).text();
+  const [backups, exported] = [join(cluster.directory, "backups"), join(cluster.directory, "keys.jsonl")];
+  const backUp = () => sherd("backup", backups, "--keep", "1", "--port", `${port}`);
+  const exportKeys = () => sherd("export", exported, "--port", `${port}`);
+  expect([await backUp(), await exportKeys()]).toMatchObject([{ code: 0 }, { code: 0 }]);
+  const [goodBackups, goodExport] = [readdirSync(backups), readFileSync(exported, "utf8")];
   await redis.incrby("balance", 25);
 
   const found = await verify(cluster);
@@ -38,14 +43,21 @@ test("a replica that has computed 26 instead of 25 is found and rebuilt, and sta
   await expect.poll(() => get("/metrics")).toMatch(/^sherd_replica_mismatches 1$/m);
   expect(await get("/status")).not.toContain("balance");
   expect((await cluster.status()).comparison?.mismatches).toMatchObject([{ outcome: "rebuilt", nodes: ["node-1"] }]);
-  const backup = await sherd("backup", join(cluster.directory, "backups"), "--port", `${port}`);
-  expect(backup).toMatchObject({
+  const doubted = { code: 1, output: expect.stringMatching(/may have wrong values.*--acknowledge.*\.doubtful/s) };
+  expect([await backUp(), await exportKeys()]).toEqual([doubted, doubted]);
+  expect(readdirSync(backups)).toEqual(expect.arrayContaining(goodBackups));
+  expect(readFileSync(exported, "utf8")).toBe(goodExport);
+  expect(readFileSync(`${exported}.doubtful`, "utf8")).toContain("balance");
+  const doubtful = join(backups, readdirSync(backups).find((name) => name.endsWith(".doubtful")) ?? "");
+  expect(await sherd("restore", doubtful, "--output", "-")).toEqual({
     code: 0,
-    output: expect.stringContaining("warning: this data may have wrong values"),
+    output: expect.stringContaining("balance"),
   });
 
   expect(await verify(cluster, "--acknowledge")).toMatchObject({ code: 0 });
   expect(await verify(cluster)).toMatchObject({ code: 0, output: expect.stringContaining("2 of 2 groups") });
+  await cluster.awaitPropagation();
+  expect([await backUp(), await exportKeys()]).toMatchObject([{ code: 0 }, { code: 0 }]);
   expect((await cluster.status()).comparison).toEqual({ lastCompleteAtMs: expect.any(Number), mismatches: [] });
   await expect.poll(() => get("/metrics")).toMatch(/^sherd_replica_check_age_seconds \d/m);
   const logs = () => cluster.names.map((name) => cluster.log(name)).join("");

@@ -20,7 +20,9 @@ interface ExportOptions extends ExportingOptions {
 
 export function register(program: Command): void {
   addTransferOptions(addConnectionOptions(program.command("export"), "resp"))
-    .description("write a snapshot of all keys with their values and TTLs; exit code 1 if keys were left out")
+    .description(
+      "write a snapshot of all keys with their values and TTLs; exit code 1 if keys were left out or may be wrong",
+    )
     .argument("[file]", "a path or an s3:// URL, replaced only when the export is finished; - is standard output", "-")
     .addOption(new Option("--format <name>", "(default: jsonl, or rdb with --rdb-target)").choices(["jsonl", "rdb"]))
     .addOption(
@@ -58,7 +60,7 @@ async function runExport(file: string, options: ExportOptions): Promise<ExitCode
   warnIfKept(report);
   let text = reporter.headline("exported", stored) + report.note + describeIndexes(report) + describeLeftOut(leftOut);
   if (report.divertedTo !== undefined)
-    text += `The export is incomplete, so it is in ${report.divertedTo}, and ${file} is unchanged.\n`;
+    text += `The export ${leftOut.isEmpty ? "may have wrong values" : "is incomplete"}, so it is in ${report.divertedTo}, and ${file} is unchanged.\n`;
   else if (!leftOut.isEmpty) text += "The export is incomplete.\n";
   return reporter.finish(isOk(report), reportFields(report), text);
 }

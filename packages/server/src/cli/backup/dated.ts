@@ -2,11 +2,14 @@ import { basename } from "node:path";
 import type { ExitCode } from "../../terminal/exit-codes.ts";
 import { print, writeText } from "../../terminal/output.ts";
 import { type backups, describeLeftOut } from "../../transfer/data/index.ts";
+import type { TransferReport } from "../../transfer/driver/index.ts";
 import { type BackupMonitor, type BackupOptions, backUp } from "../../transfer/jobs/backup.ts";
 import { type ExportingOptions, withStore } from "../copying/exporting.ts";
 import { describeIndexes, Reporter, reportFields } from "../copying/report.ts";
 
 export type DatedOptions = ExportingOptions & BackupOptions;
+
+const isDoubtful = ({ problems }: TransferReport): boolean => problems.includes("replica-mismatch");
 
 export async function backUpDated(directory: string, options: DatedOptions): Promise<ExitCode> {
   const reporter = new Reporter(options);
@@ -23,12 +26,12 @@ export async function backUpDated(directory: string, options: DatedOptions): Pro
       );
       if (problems.includes("source-denied")) print("The user needs the rules +sherd.scripts and +function|list.");
     },
-    onNamed: ({ path, isComplete }) =>
-      print(
-        isComplete
-          ? `verified ${path}`
-          : `The backup is incomplete, so it is in ${path}, and no complete one was removed.`,
-      ),
+    onNamed({ path, isComplete, report }) {
+      if (!isComplete) print(`The backup is incomplete, so it is in ${path}, and no complete one was removed.`);
+      else if (isDoubtful(report))
+        print(`The backup may have wrong values, so it is in ${path}, and no good one was removed.`);
+      else print(`verified ${path}`);
+    },
     onRotated(rotation) {
       rotations.push(rotation);
       printRotation(rotation);
@@ -38,7 +41,7 @@ export async function backUpDated(directory: string, options: DatedOptions): Pro
     backUp(store, directory, options, monitor),
   );
   const unreadable = rotations.flatMap((rotation) => rotation.unreadable ?? []);
-  return reporter.finish(isComplete && unreadable.length === 0, {
+  return reporter.finish(isComplete && !isDoubtful(report) && unreadable.length === 0, {
     ...file,
     ...reportFields(report),
     removed: rotations.flatMap(({ removed }) => removed),

@@ -53,6 +53,7 @@ const FAILURES: readonly Problem[] = [
   "functions-refused",
   "indexes-differ",
   "indexes-refused",
+  "replica-mismatch",
 ];
 
 export const isOk = ({ problems }: TransferReport): boolean => !problems.some((problem) => FAILURES.includes(problem));

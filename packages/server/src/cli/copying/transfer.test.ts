@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -34,16 +34,13 @@ function newDirectory(): string {
 test("an incomplete backup is removed only when a newer backup has been written", async () => {
   const directory = newDirectory();
   const onlyCopy = join(directory, "sherd-2026-01-01T00-00-00.000Z.jsonl.gz.incomplete");
-  writeFileSync(onlyCopy, gzipSync('{"format":"sherd-export","version":3}\n{"keys":0}\n'));
+  const source = await serve(REPLIES_OF_EMPTY_REDIS);
+  const header = { format: "sherd-export", version: 3, cluster: `127.0.0.1:${source.at(-1)} on ${hostname()}` };
+  writeFileSync(onlyCopy, gzipSync(`${JSON.stringify(header)}\n{"keys":0}\n`));
   utimesSync(onlyCopy, 0, 0);
   const failed = await runCli(backup.register, ["backup", directory, "--no-snapshot", ...(await serve({}))]);
   expect([failed.code, existsSync(onlyCopy)]).toEqual([2, true]);
-  const written = await runCli(backup.register, [
-    "backup",
-    directory,
-    "--no-snapshot",
-    ...(await serve(REPLIES_OF_EMPTY_REDIS)),
-  ]);
+  const written = await runCli(backup.register, ["backup", directory, "--no-snapshot", ...source]);
   expect([written.code, existsSync(onlyCopy)]).toEqual([0, false]);
 });
 

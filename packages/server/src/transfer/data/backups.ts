@@ -7,7 +7,7 @@ import { lockDirectory } from "../../platform/disk/index.ts";
 import { isObjectUrl } from "../objects/index.ts";
 import { NewerVersion } from "./export-file/line.ts";
 import { checkExport, clusterOfExport, type ExportSummary } from "./export-file/read-file.ts";
-import { INCOMPLETE } from "./export-file/write-file.ts";
+import { DOUBTFUL, INCOMPLETE } from "./export-file/write-file.ts";
 import { COMPRESSIONS, type Compression } from "./files/compression.ts";
 import { keepingOnFailure, namingFile } from "./files/file-errors.ts";
 import { exists, filesAt } from "./files/index.ts";
@@ -24,9 +24,10 @@ const CHECKSUM = ".sha256";
 const LOCK = ".sherd-backup";
 export const UNVERIFIED = ".unverified";
 /** The partly written files of a failed or killed run. */
-const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}\\.\\d+\\.new|\\${CHECKSUM}\\.new)$`);
+const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}\\.\\d+\\.new|(\\${DOUBTFUL})?\\${CHECKSUM}\\.new)$`);
 const UNFINISHED = new RegExp(`${NAME}\\${UNVERIFIED}$`);
-const INCOMPLETE_BACKUP = new RegExp(`${NAME}(\\${INCOMPLETE}|\\${UNVERIFIED})$`);
+const INCOMPLETE_BACKUP = new RegExp(`${NAME}(\\${INCOMPLETE}|\\${DOUBTFUL}|\\${UNVERIFIED})$`);
+const WITH_CHECKSUM = new RegExp(`${NAME}(\\${DOUBTFUL})?$`);
 /**
  * A younger leftover or incomplete backup is kept. It may belong to a run on another host, which the lock does not
  * exclude.
@@ -68,7 +69,7 @@ const checksumOf = async (path: string): Promise<string> =>
 /** Compares a backup with its checksum file. Returns false if the path is not that of a backup with such a file. */
 export function checkChecksum(path: string): Promise<boolean> {
   return namingFile(path, async () => {
-    if (!BACKUP.test(basename(path)) || !(await exists(path + CHECKSUM))) return false;
+    if (!WITH_CHECKSUM.test(basename(path)) || !(await exists(path + CHECKSUM))) return false;
     await mustHaveChecksum(path, await checksumOf(path));
     return true;
   });
@@ -82,11 +83,12 @@ export async function verifyBackup(path: string): Promise<ExportSummary> {
 
 /**
  * Reads a new backup back from its temporary file. If it has the bytes and the keys that were written, renames it to
- * `path`.
+ * `final`.
  */
 export async function acceptBackup(
   path: string,
   written: { readonly sha256: string; readonly keys: number },
+  final: string = path,
 ): Promise<void> {
   const unverified = path + UNVERIFIED;
   await removingIfCorrupt(unverified, async () => {
@@ -95,8 +97,8 @@ export async function acceptBackup(
     if (keys !== written.keys) throw corrupt(unverified, `it has ${keys} keys, but ${written.keys} were written`);
   });
   await keepingOnFailure(unverified, async () => {
-    await filesAt(path).writeText(path + CHECKSUM, `${written.sha256}  ${basename(path)}\n`);
-    await filesAt(path).rename(unverified, path);
+    await filesAt(path).writeText(final + CHECKSUM, `${written.sha256}  ${basename(final)}\n`);
+    await filesAt(path).rename(unverified, final);
   });
 }
 
@@ -234,7 +236,11 @@ async function whyNotCounted(
 ): Promise<NotCounted | undefined> {
   try {
     if (BACKUP.test(basename(path)) && !(await exists(path + CHECKSUM))) throw lacksChecksum(path);
-    if ((await clusterOfExport(path)) !== cluster) return { reason: `${path}: it is a backup of another cluster.` };
+    const own = await clusterOfExport(path);
+    if (own !== cluster)
+      return {
+        reason: `${path}: ${own === undefined ? "it does not name its source" : "it is a backup of another cluster"}.`,
+      };
     if (isToStay && !(await checkChecksum(path))) throw lacksChecksum(path);
     return undefined;
   } catch (error) {
@@ -280,12 +286,13 @@ export async function removeLeftovers(directory: string): Promise<void> {
 
 /**
  * An incomplete or unverified backup may be the only copy of its data, so only a later backup of the same cluster
- * replaces it.
+ * replaces it. A doubtful backup replaces only doubtful ones, and an incomplete one replaces none of those.
  */
 export async function removeIncomplete(directory: string, backup: NewBackup): Promise<Rotation> {
   const due: string[] = [];
   const ignored: string[] = [];
   for (const path of (await oldFiles(directory, INCOMPLETE_BACKUP)).filter((old) => old < backup.path)) {
+    if (path.endsWith(DOUBTFUL) ? backup.path.endsWith(INCOMPLETE) : backup.path.endsWith(DOUBTFUL)) continue;
     if (path.endsWith(UNVERIFIED)) {
       const isVerified = await exists(path.slice(0, -UNVERIFIED.length) + CHECKSUM);
       if (isVerified || backup.path.endsWith(INCOMPLETE)) continue;

@@ -40,6 +40,7 @@ export { encodeBytes } from "./export-file/json-bytes.ts";
 export { type LineChecks, lineChecksFor } from "./export-file/line-checks.ts";
 export { type ExportHandlers, type ExportSummary, originOf, readInput } from "./export-file/read-file.ts";
 export {
+  DOUBTFUL,
   type ExportFileOptions,
   type ExportFormat,
   INCOMPLETE,

@@ -1,6 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
 import * as data from "../data/index.ts";
-import { warnOfMismatches } from "./sources.ts";
 import type { SourceSummary, TransferSource } from "./types.ts";
 
 /** Gives the sink the indexes, before any key. Without those of a snapshot, it asks the store. */
@@ -39,7 +38,6 @@ async function readSnapshot(store: data.Store, sink: data.Sink, sendIndexes: Sen
   const snapshot = await data.ClusterSnapshot.open(store);
   const databases = databasesIn(store);
   try {
-    warnOfMismatches(snapshot.mismatches, store.notify);
     await sendIndexes(snapshot.indexes);
     data.mustCover(await snapshot.read(sink, databases), databases);
   } catch (error) {
@@ -52,6 +50,7 @@ async function readSnapshot(store: data.Store, sink: data.Sink, sendIndexes: Sen
   const expirySuspended = snapshot.suspended.filter((database) => databases.includes(database));
   return {
     origin: { snapshotAtMs: snapshot.timeMs, cluster: snapshot.cluster, expirySuspended },
+    mismatches: snapshot.mismatches,
     note: data.describeSnapshot(snapshot.timeMs, expirySuspended),
   };
 }

@@ -14,14 +14,9 @@ export const openedSource = (source: data.ExportSource): TransferSource => ({
   extras: source.extras,
   async read(sink) {
     data.mustCover(await source.read(sink));
-    return { note: source.note, unread: source.unread };
+    return { note: source.note, unread: source.unread, mismatches: source.mismatches };
   },
 });
-
-export function warnOfMismatches(mismatches: readonly string[] | undefined, warn: Monitor["warn"]): void {
-  for (const mismatch of new Set(mismatches))
-    warn(`warning: this data may have wrong values: ${mismatch}. See \`sherd cluster verify --list\`.\n`);
-}
 
 /** Runs `body` with a source. If its snapshot is lost and `mayRepeat` is set, `body` runs again with a new one. */
 export async function withSource<T>(
@@ -31,7 +26,6 @@ export async function withSource<T>(
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     const source = await open();
-    warnOfMismatches(source.mismatches, warn);
     try {
       return await body(source);
     } catch (error) {

@@ -75,13 +75,14 @@ export async function transfer(
 
   addExtras(source.extras ?? {});
   const stored = await sink(fill, { ...source.extras, scripts, functions, indexes, users });
-  const { leftOut: missing = new LeftOut(), unread = {}, note = "" } = summary;
+  const { leftOut: missing = new LeftOut(), unread = {}, note = "", mismatches = [] } = summary;
+  if (mismatches.length > 0) monitor.warn(describeMismatches(mismatches));
   const warnings = warningsOfIndexes(stored.indexes, unread.indexes ?? NO_INDEXES);
   if (warnings !== "") monitor.warn(warnings);
   const { snapshotAtMs, cluster, expirySuspended } = summary.origin ?? source.extras ?? {};
   return {
     ...stored,
-    problems: problemsOf(stored, missing, unread),
+    problems: problemsOf(stored, missing, unread, mismatches),
     origin: { snapshotAtMs, cluster, expirySuspended },
     note,
     matched: filter.matched,
@@ -94,7 +95,16 @@ export async function transfer(
   };
 }
 
-function problemsOf(stored: SinkSummary, missing: LeftOut, unread: UnreadExtras): Problem[] {
+const describeMismatches = (mismatches: readonly string[]): string =>
+  [...new Set(mismatches)].map((mismatch) => `error: this data may have wrong values: ${mismatch}.\n`).join("") +
+  "See `sherd cluster verify --list`, and follow docs/run/verify.md#a-mismatch. The command fails until you have run `sherd cluster verify --acknowledge`.\n";
+
+function problemsOf(
+  stored: SinkSummary,
+  missing: LeftOut,
+  unread: UnreadExtras,
+  mismatches: readonly string[],
+): Problem[] {
   const { written, scripts, functions, indexes, acceptsExisting, mayOmitIndexes = false } = stored;
   const { leftOut, refusal: unlisted } = unread.indexes ?? NO_INDEXES;
   const isRefused = indexes.refused.length > 0;
@@ -107,6 +117,7 @@ function problemsOf(stored: SinkSummary, missing: LeftOut, unread: UnreadExtras)
     "indexes-refused": isRefused && !mayOmitIndexes,
     "indexes-left-out": leftOut.length > 0 || unlisted !== undefined || (isRefused && mayOmitIndexes),
     "scripts-refused": scripts.refusal !== undefined,
+    "replica-mismatch": mismatches.length > 0,
     "source-denied": [unread.scripts, unread.functions].some((refusal) => refusal?.startsWith("NOPERM")),
   };
   return (Object.keys(found) as Problem[]).filter((problem) => found[problem]);

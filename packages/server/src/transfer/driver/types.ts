@@ -33,6 +33,8 @@ export interface SourceSummary {
   readonly leftOut?: LeftOut;
   readonly warnings?: readonly string[];
   readonly unread?: UnreadExtras | undefined;
+  /** See `ClusterSnapshot.mismatches`. */
+  readonly mismatches?: readonly string[] | undefined;
   /** Set if the origin is known only at the end. */
   readonly origin?: Origin;
   /** Lines that describe the source. */
@@ -73,6 +75,8 @@ export type Problem =
   /** The source has not listed its indexes, or has some that this kind of transfer cannot carry. */
   | "indexes-left-out"
   | "scripts-refused"
+  /** The replicas of the source have differed, and no operator has acknowledged that, so values may be wrong. */
+  | "replica-mismatch"
   /** The source's user may not read the scripts or the function libraries. */
   | "source-denied";
 

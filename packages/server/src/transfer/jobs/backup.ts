@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { hostname } from "node:os";
 import { RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import * as data from "../data/index.ts";
@@ -50,7 +51,7 @@ async function backUpLocked(
   const files = data.filesAt(directory);
   await backups.removeLeftovers(directory);
   await backups.resumeUnfinished(directory, monitor.notify);
-  const open = (): Promise<data.ExportSource> => data.openSource(store, options);
+  const open = async (): Promise<data.ExportSource> => identified(await data.openSource(store, options), store);
   const written = await withSource(open, { mayRepeat: true, warn: monitor.warn }, async (source) => {
     const timeMs = source.extras.snapshotAtMs ?? Date.now();
     const name = files.pathIn(directory, backups.backupName(timeMs, options.compress));
@@ -75,12 +76,29 @@ async function backUpLocked(
     await rotate(() => backups.removeIncomplete(directory, { ...backup, path: incomplete.path }));
     return incomplete;
   }
+  if (written.report.problems.includes("replica-mismatch")) {
+    const doubtful = { ...written, path: path + data.DOUBTFUL };
+    await backups.acceptBackup(path, { sha256: written.sha256, keys }, doubtful.path);
+    monitor.onNamed(doubtful);
+    await rotate(() => backups.removeIncomplete(directory, { ...backup, path: doubtful.path }));
+    return doubtful;
+  }
   await backups.acceptBackup(path, { sha256: written.sha256, keys });
   monitor.onNamed(written);
   await rotate(() => backups.removeIncomplete(directory, backup));
   await rotate(() => backups.removeOldBackups(directory, backup, options.keep ?? Number.POSITIVE_INFINITY));
   await record(store, written.timeMs);
   return written;
+}
+
+/**
+ * Rotation must tell the backups of different sources apart, but only a snapshot names its cluster. The ids of Redis
+ * change at every restart, so the address takes their place. A loopback address is another server on each host.
+ */
+function identified(source: data.ExportSource, { name, address }: data.Store): data.ExportSource {
+  if (source.extras.cluster !== undefined) return source;
+  const isLocal = /^(localhost$|127\.|::1?$|0\.0\.0\.0$)/i.test(address.host);
+  return { ...source, extras: { ...source.extras, cluster: isLocal ? `${name} on ${hostname()}` : name } };
 }
 
 /**

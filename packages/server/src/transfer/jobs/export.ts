@@ -52,7 +52,8 @@ export function writeSource(
     source.keepAlive?.();
     options.onBytes?.(bytes);
   };
-  return transfer(openedSource(source), { users: true }, fileSink(file, { ...options, onBytes }), {
+  const isDoubtful = (source.mismatches?.length ?? 0) > 0;
+  return transfer(openedSource(source), { users: true }, fileSink(file, { ...options, onBytes, isDoubtful }), {
     monitor,
     label: "export",
   });

@@ -14,6 +14,7 @@ import { checkExport } from "./read-file.ts";
 import { writeLines } from "./write-lines.ts";
 
 export const INCOMPLETE = ".incomplete";
+export const DOUBTFUL = ".doubtful";
 
 /** Writes keep their order. Each resolves when its bytes have been passed on. */
 type WriteBytes = (bytes: string | Uint8Array) => Promise<void>;
@@ -22,7 +23,7 @@ export type Fill = (sink: Sink) => Promise<void>;
 export interface WrittenExport {
   readonly keys: number;
   readonly leftOut: LeftOut;
-  /** The path to which an incomplete export was written instead, so that it did not replace the requested file. */
+  /** The path to which an incomplete or doubtful export was written instead, so that it did not replace the requested file. */
   readonly divertedTo?: string;
   /** The new name of the file that an empty export has replaced. */
   readonly earlierKeptAs?: string;
@@ -39,6 +40,8 @@ export interface ExportFileOptions {
   readonly compression?: Compression | "none" | undefined;
   /** Tells whether a file that an empty export replaces must be kept under another name. */
   readonly mayHaveKeys?: (path: string) => Promise<boolean>;
+  /** The values may be wrong, so the export replaces no file that has the requested name. */
+  readonly isDoubtful?: boolean;
   /** Sees the bytes that go into the file. */
   readonly onBytes?: (bytes: string | Uint8Array) => void;
 }
@@ -62,8 +65,9 @@ export function writeExport(path: string, fill: Fill, options: ExportFileOptions
     try {
       const written = await write(file.output);
       await file.finish();
-      const isDiverted = !written.leftOut.isEmpty && (await exists(target)) && !(await isIncomplete(target));
-      const final = isDiverted ? target + INCOMPLETE : target;
+      const lacksKeys = !written.leftOut.isEmpty && (await exists(target)) && !(await isIncomplete(target));
+      const isDiverted = lacksKeys || (options.isDoubtful === true && (await exists(target)));
+      const final = isDiverted ? target + (lacksKeys ? INCOMPLETE : DOUBTFUL) : target;
       const losesKeys = written.keys === 0 && (await exists(final)) && (await options.mayHaveKeys?.(final)) === true;
       const kept = losesKeys && { earlierKeptAs: await keepEarlier(final) };
       await file.publish(final);
