@@ -162,6 +162,27 @@ test("after the loss of all nodes, a new cluster gets the keys, the users and th
   expect(await ask(node, "ACL LIST")).toContainEqual(expect.stringMatching(/^user default .*-config\|set/));
 });
 
+test("--settings gives all nodes the parameters that CONFIG SET has stored", async () => {
+  const source = await TestCluster.start({ nodes: 1, preset: "redis" });
+  const [old, archive] = [await dial(source, "node-1"), new TestArchive(source, newDirectory())];
+  await ask(old, "CONFIG SET timeout 600 slowlog-max-len 7");
+  await ask(old, "SET key value");
+  archive.follow();
+  await archive.caughtUp();
+
+  const cluster = await TestCluster.start({ preset: "redis" });
+  const restore = (port: number, ...args: string[]) =>
+    archive.run("restore", "--port", `${port}`, "--replace", ...args);
+  const { respPort, clusterPort } = cluster.firstNode;
+  expect(await restore(respPort)).toEqual(result(0, "--settings restores: timeout 600, slowlog-max-len 7"));
+  expect(await restore(clusterPort, "--settings")).toEqual(result(2, "changes only one node"));
+  expect(await restore(respPort, "--settings")).toEqual(result(0, "set timeout 600, slowlog-max-len 7"));
+  for (const name of cluster.names) {
+    const node = await dial(cluster, name);
+    await expect.poll(() => ask(node, "CONFIG GET timeout")).toEqual(["timeout", "600"]);
+  }
+});
+
 test("after a recovery, the commands name the older timeline, which has the lost write", async () => {
   const cluster = await TestCluster.start({ shards: 1 });
   const [node, archive] = [await dial(cluster, "node-1"), new TestArchive(cluster, newDirectory())];

@@ -8,11 +8,11 @@ import { isObjectUrl, openObjectStore, parseObjectUrl } from "../objects/index.t
 import { isRedisFile } from "../rdb/index.ts";
 import { type ArchiveChoice, type ChoiceOptions, choose, describeDoubts, type Restorable } from "../restore/choice.ts";
 import { openReplay } from "../restore/index.ts";
-import type { StoredSettings } from "../restore/settings.ts";
+import type { Configuration } from "../restore/settings.ts";
 import { describeOlderTimelines } from "../restore/timelines.ts";
 
 /** Only an archive has `settings`. */
-export type UseKeys<T> = (source: TransferSource, settings?: StoredSettings) => Promise<T>;
+export type UseKeys<T> = (source: TransferSource, settings?: Configuration) => Promise<T>;
 
 /** The state that a restore has chosen, in an archive or in a file. */
 export interface Backup {
@@ -109,7 +109,7 @@ export function archivedBackup(catalog: Catalog, { span, point }: ArchiveChoice,
       const open = () => openReplay(input, { users: true, isInterrupted: () => signal.aborted, startProgress });
       return withSource(open, { mayRepeat: false, warn }, (source) => {
         warn(data.describeSuspension(source.extras.expirySuspended ?? []));
-        return body(replayedSource(source), input.map.settings ?? {});
+        return body(replayedSource(source), input.map);
       });
     },
   };

@@ -10,7 +10,7 @@ import {
   type TransferReport,
   transfer,
 } from "../driver/index.ts";
-import { beginSettings, type StoredSettings } from "../restore/settings.ts";
+import { beginConfiguration, type Configuration } from "../restore/settings.ts";
 import { type Backup, isFile, type UseKeys } from "./find-backup.ts";
 
 export interface RestoreJob {
@@ -24,7 +24,7 @@ export interface RestoreJob {
 
 export interface Restored extends TransferReport {
   /** The settings of the backup, if a restore of all keys has left them out. */
-  readonly unusedSettings?: StoredSettings | undefined;
+  readonly unusedSettings?: Configuration | undefined;
 }
 
 function withKeys<T>({ backup, signal, monitor }: RestoreJob, body: UseKeys<T>): Promise<T> {
@@ -39,7 +39,9 @@ export async function restoreToStore(job: RestoreJob, store: data.Store): Promis
   if (selection.match === undefined && existing === "compare") await mustBeEmpty(store, selection.database);
   return withKeys(job, async (source, settings) => {
     const afterKeys =
-      restoresSettings && settings !== undefined ? await beginSettings(store, settings, monitor.notify) : undefined;
+      restoresSettings && settings !== undefined
+        ? await beginConfiguration(store, settings, monitor.notify)
+        : undefined;
     const sink = storeSink(store, { existing, afterKeys });
     const report = await transfer(source, { ...selection, expired: "drop" }, sink, {
       monitor,

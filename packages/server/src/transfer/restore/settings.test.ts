@@ -37,7 +37,7 @@ const OF_TARGET = formatClusterSettings(
 );
 
 test("a setting that was never set changes nothing in the target, and is not reported", () => {
-  expect([differing({}, OF_TARGET), unusualSettings({})]).toEqual([[], []]);
+  expect([differing({}, OF_TARGET), unusualSettings({ settings: {} })]).toEqual([[], []]);
 });
 
 test("a backup brings the settings that its preset or an operator has set", () => {
@@ -47,3 +47,19 @@ test("a backup brings the settings that its preset or an operator has set", () =
     "close-when-cut-off": "no",
   });
 });
+
+test("the target's own ceiling is not set again if it would evict the restored keys", async () => {
+  const values = new Map([
+    ["max-data-size", "1000"],
+    ["maxmemory-policy", "allkeys-lru"],
+  ]);
+  const call: Store["call"] = async (_key, [name, action, setting, value]) => {
+    if (name === "INFO") return "data_size:5000\r\n";
+    if (action === "GET") return [...values].flat().map((text) => Buffer.from(text));
+    values.set(setting as string, value as string);
+    return "OK";
+  };
+  const afterKeys = await beginSettings({ name: "target", call }, {}, () => {});
+  await expect(afterKeys()).rejects.toThrow("would evict keys");
+  expect(values.get("max-data-size")).toBe("0");
+}, 30_000);

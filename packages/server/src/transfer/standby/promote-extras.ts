@@ -4,6 +4,7 @@ import { latin1Bytes, utf8 } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import { bulksOf, type Command, ownUserOf, rulesFor, type Store } from "../data/index.ts";
+import { mustReachAllNodes, parametersIn } from "../restore/parameters.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
 import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts";
 
@@ -26,6 +27,8 @@ export interface PromotedExtras {
   readonly otherUsers: readonly string[];
   /** The settings in which the target differs. */
   readonly settings: readonly Setting[];
+  /** The parameters that the source has stored for all nodes. */
+  readonly parameters: readonly Setting[];
 }
 
 async function mustAccept(target: Store, what: string, command: Command): Promise<void> {
@@ -83,7 +86,9 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
       `The source has no enabled user of its own, so deleting ${ownUserOf(target)} could lock everyone out of ${target.name}.`,
       "Use --users instead of --exact-users.",
     );
-  if (!wanted.settings) return { users, otherUsers, settings: [] };
+  if (!wanted.settings) return { users, otherUsers, settings: [], parameters: [] };
   const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
-  return { users, otherUsers, settings: differing(map.settings ?? {}, current) };
+  const parameters = parametersIn(map.parameters);
+  await mustReachAllNodes(target, parameters, "Remove the cause, or leave out --settings.");
+  return { users, otherUsers, settings: differing(map.settings ?? {}, current), parameters };
 }

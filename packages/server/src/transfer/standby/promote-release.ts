@@ -1,9 +1,11 @@
 /* The last phase of a promotion, which makes the target ready for clients. Each step can be repeated. */
+
 import { RespError } from "@sherd/client";
 import { describeBytes } from "../../remote/types.ts";
 import { countOfKeys, describeUsers, ownUserOf, requireInteger, type Store, storeUsers } from "../data/index.ts";
 import type { Monitor } from "../driver/index.ts";
 import { isCheckpointKey, resumeExpiry } from "../replay/index.ts";
+import { setParameters } from "../restore/parameters.ts";
 import { checkpointKeyOf, decodeNames, PENDING_KEY, type StandbyCheckpoint } from "./checkpoint.ts";
 import { callOrThrow } from "./promote-errors.ts";
 import type { PromotedExtras, Wanted } from "./promote-extras.ts";
@@ -54,12 +56,13 @@ async function dropPending(store: Store, monitor: Reporter): Promise<void> {
  */
 export async function storeExtras(
   store: Store,
-  { users, otherUsers, settings }: PromotedExtras,
+  { users, otherUsers, settings, parameters }: PromotedExtras,
   { wanted, monitor }: { readonly wanted: Wanted; readonly monitor: Reporter },
   open: () => Promise<void>,
 ): Promise<void> {
+  await setParameters(store, parameters, "Remove the cause, and run the command again.");
   if (settings.length > 0) await callOrThrow(store, "CONFIG", "SET", ...settings.flat());
-  for (const [name, value] of settings) monitor.notify(`set ${name} ${value || '""'}\n`);
+  for (const [name, value] of [...parameters, ...settings]) monitor.notify(`set ${name} ${value || '""'}\n`);
   if (users.length > 0)
     monitor.notify(`storing the users; from now on, they need the source's passwords at ${store.name}\n`);
   const deleted = wanted.exactUsers ? otherUsers : [];
