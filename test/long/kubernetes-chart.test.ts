@@ -1,6 +1,6 @@
 /** The Helm chart renders and checks its values, its Jobs' scripts work, and alerts fire (needs `helm` and `promtool`). */
 import { once } from "node:events";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
@@ -95,7 +95,7 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
     cert: { secret: { name: "client", key: "tls.crt" } },
     keySecret: { name: "client", key: "tls.key" },
   };
-  expect(ServiceMonitor?.spec).toMatchObject({ endpoints: [{ tlsConfig }] });
+  expect(ServiceMonitor?.spec).toMatchObject({ endpoints: [{ tlsConfig }, { tlsConfig }] });
 });
 
 test("the nodes listen on IPv6 and IPv4", async ({ skip }) => {
@@ -162,12 +162,45 @@ test("the schema rejects wrong types, and accepts the loose ones of earlier valu
     await expect(render(...SECURE, value), value).rejects.toThrow("schema");
   }
   const file = join(newDirectory(), "values.json");
-  const loose = { replicaCount: "3", insecure: "true", image: { tag: 7 }, tolerations: {}, nodeSelector: [], mine: 1 };
-  writeFileSync(file, JSON.stringify({ ...loose, archive: null, backup: { keep: "7", enable: true } }));
+  const loose = { replicaCount: "3", insecure: "true", image: { tag: 7 }, tolerations: {}, nodeSelector: [] };
+  writeFileSync(file, JSON.stringify({ ...loose, archive: null, backup: { keep: "7" } }));
   const args = ["install", "db", CHART, "--dry-run=client", "--values", file, ...settingsOf([])];
   const { code, output } = await run("helm", args);
   expect(code, output).toBe(0);
-  expect(output).toMatch(/WARNING: The chart ignores these unknown values: backup.enable mine\s*$/);
+});
+
+test("unknown values are refused by name, except those that a parent chart passes on", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const unknown = render(...SECURE, "backup.enable=true", "enabled=true", "mine=1", "gone=null", "global.any=1");
+  await expect(unknown).rejects.toThrow("does not know these values: backup.enable enabled mine.");
+  const parent = newDirectory();
+  cpSync(CHART, join(parent, "charts", "sherd"), { recursive: true });
+  const dependencies = [{ name: "sherd", version: "*", alias: "db", condition: "db.enabled" }];
+  writeFileSync(
+    join(parent, "Chart.yaml"),
+    JSON.stringify({ apiVersion: "v2", name: "shop", version: "1.0.0", dependencies }),
+  );
+  const values = `own=1,global.any=1,db.enabled=true,db.insecure=true,db.bootstrap.id=${CLUSTER_ID}`;
+  const template = (more = "") => run("helm", ["template", "shop", parent, "--set", values + more]);
+  expect(await template()).toEqual({ code: 0, output: expect.stringContaining("StatefulSet") });
+  expect((await template(",db.mine=1")).output).toContain("does not know these values: mine.");
+});
+
+test("the ServiceMonitor scrapes the proxies with its own password", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const all = await renderAll(...SECURE, ...MONITOR);
+  const [ServiceMonitor, Deployment, Service] = ["ServiceMonitor", "Deployment", "Service"].map((wanted) =>
+    all.find(({ kind, metadata }) => kind === wanted && (kind !== "Service" || metadata.name === "db-sherd-proxy")),
+  );
+  const password = { name: "prometheus", key: "password" };
+  const endpoints = ["http", "proxy-http"].map((port) => ({ port, scheme: "https", basicAuth: { password } }));
+  expect(ServiceMonitor?.spec).toMatchObject({ endpoints });
+  expect(Service?.spec.ports).toEqual([{ name: "proxy-http", port: 7080 }]);
+  expect(Deployment?.spec.template.metadata.labels).toMatchObject(Service?.spec.selector ?? {});
+  const variable = { name: "SHERD_HTTP_PASSWORD", valueFrom: { secretKeyRef: { ...password, optional: true } } };
+  expect(Deployment?.spec.template.spec.containers[0]).toMatchObject({ env: expect.arrayContaining([variable]) });
+  const alone = await render(...SECURE, ...MONITOR, "proxy.enabled=false");
+  expect(alone["ServiceMonitor"]?.spec.endpoints).toHaveLength(1);
 });
 
 test("the schema and the list of known values name every value", () => {

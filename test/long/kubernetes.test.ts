@@ -107,7 +107,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     expect(facts).toBe("hello 2000 /extra/ca.crt\nNodePort mine networkpolicy.networking.k8s.io/db-sherd\n5\n");
     await site.underWriter("db-password", async () => {
       const pods = await site.must(NODE_PODS);
-      expect(await site.must(`${UPGRADE} --set backup.enable=true`)).toContain("unknown values: backup.enable\n");
+      expect(await site.refused(`${UPGRADE} --set backup.enable=true`)).toContain("these values: backup.enable.");
       expect(await site.refused(`${UPGRADE} --set settings.memoryMb=1000`)).toContain("SHERD_CONFIG_INVALID");
       expect(await site.refused(`${UPGRADE} --set bootstrap.shards=2`)).toContain("shards cannot change from 1 to 2");
       const edit = `k patch secret db-password -p '{"stringData":{"typo":"other"}}'`;

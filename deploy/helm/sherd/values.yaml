@@ -187,4 +187,5 @@ serviceMonitor:
   interval: 30s
   labels: {}
   # A Secret with the `username` and `password` of a user who may run INFO. It is needed if the cluster has a password.
+  # The proxies require that password for their metrics, and read it when they start.
   credentialsSecret: ""

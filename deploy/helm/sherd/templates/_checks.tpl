@@ -1,5 +1,11 @@
 {{/* Rejects values with which the nodes would not start. */}}
 {{- define "sherd.check" -}}
+{{- $known := .Files.Get "files/known-values.yaml" | fromYaml -}}
+{{- /* A parent chart passes on the value with which it turns this chart on. */ -}}
+{{- if contains "/charts/" .Template.BasePath }}{{ $_ := set $known "enabled" true }}{{ end -}}
+{{- with include "sherd.unknownValues" (list .Values $known "") -}}
+{{- fail (printf "The chart does not know these values:%s. Correct or remove them. If the release has stored them, edit the output of `helm get values -o yaml`, and upgrade with --reset-values --values FILE instead of --reuse-values." .) -}}
+{{- end -}}
 {{- if not (or .Values.insecure (and .Values.auth.existingSecret .Values.tls.existingSecret)) -}}
 {{- fail "Set auth.existingSecret and tls.existingSecret. On a trusted network you may set insecure=true instead." -}}
 {{- end -}}
@@ -67,12 +73,13 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Lists the values that the chart does not know. The arguments are a map of values, the known ones, and their prefix. */}}
+{{/* Lists the values that the chart does not know, unless they are null. The arguments are a map of values, the known ones, and their prefix. */}}
 {{- define "sherd.unknownValues" -}}
 {{- $known := index . 1 -}}
 {{- $prefix := last . -}}
 {{- range $key, $value := first . -}}
-{{- if not (hasKey $known $key) }} {{ $prefix }}{{ $key }}
+{{- if kindIs "invalid" $value }}
+{{- else if not (hasKey $known $key) }} {{ $prefix }}{{ $key }}
 {{- else if and (kindIs "map" (get $known $key)) (kindIs "map" $value) }}{{ include "sherd.unknownValues" (list $value (get $known $key) (printf "%s%s." $prefix $key)) }}
 {{- end -}}
 {{- end -}}

@@ -49,6 +49,12 @@ spec:
             {{- if .Values.auth.existingSecret }}
             - name: SHERD_REQUIRE_PASS
               {{- include "sherd.password" . | nindent 14 }}
+            {{- if .Values.serviceMonitor.enabled }}
+            # Prometheus then needs no password that gives access to the data. A missing Secret must not stop the proxies.
+            - name: SHERD_HTTP_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ .Values.serviceMonitor.credentialsSecret | quote }}, key: password, optional: true }
+            {{- end }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}

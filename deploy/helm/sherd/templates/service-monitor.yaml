@@ -6,16 +6,22 @@ metadata:
   name: {{ include "sherd.fullname" . }}
   {{- include "sherd.metadata" (dict "root" . "labels" .Values.serviceMonitor.labels) | nindent 2 }}
 spec:
-  # Only the headless Service has these labels. It also lists the nodes that are not ready.
+  # Only the headless Services have these labels. They also list the pods that are not ready.
   selector:
-    matchLabels: {{- include "sherd.nodeLabels" . | nindent 6 }}
+    matchLabels: {{- include "sherd.labels" . | nindent 6 }}
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [node, proxy] }
   endpoints:
-    - port: http
+    {{- range $port := include "sherd.hasProxy" . | empty | ternary (list "http") (list "http" "proxy-http") }}
+    {{- with $ }}
+    - port: {{ $port }}
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
-      # The alert rules recognize sherd's targets by this label. The labels job and namespace keep releases apart.
+      {{- if eq $port "http" }}
+      # The alert rules recognize the nodes by this label. The labels job and namespace keep releases apart.
       relabelings:
         - { action: replace, targetLabel: app, replacement: sherd }
+      {{- end }}
       {{- if include "sherd.clientTls" . }}
       scheme: https
       tlsConfig:
@@ -34,4 +40,21 @@ spec:
         username: { name: {{ $secret }}, key: username }
         password: { name: {{ $secret }}, key: password }
       {{- end }}
+    {{- end }}
+    {{- end }}
+{{- if include "sherd.hasProxy" . }}
+{{- $labels := include "sherd.labels" . | fromYaml | merge (dict "app.kubernetes.io/component" "proxy") }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "sherd.fullname" . }}-proxy
+  {{- include "sherd.metadata" (dict "root" . "labels" $labels) | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ toJson $labels }}
+  ports:
+    - { name: proxy-http, port: 7080 }
+{{- end }}
 {{- end }}

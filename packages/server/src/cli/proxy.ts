@@ -128,7 +128,7 @@ function run({ logFormat, supervised = false, sameCertificate, config, ...flags 
   const inVariables: Partial<Record<keyof ProxySettings, string | undefined>> = {
     url: variableText(URL_VARIABLE),
     standbyUrl: variableText(PROXY_VARIABLES.standbyUrl),
-    httpPassword: flags.httpListen === undefined ? undefined : process.env[PROXY_VARIABLES.httpPassword],
+    httpPassword: (flags.httpListen ?? config) === undefined ? undefined : process.env[PROXY_VARIABLES.httpPassword],
   };
   const isVariable = (name: keyof ProxySettings): boolean =>
     flags[name] === undefined && inVariables[name] !== undefined;
