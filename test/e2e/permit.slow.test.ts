@@ -23,6 +23,9 @@ test("planned nodes wait for a permit, and wait again when all their volumes are
     for (const name of cluster.names)
       await expect.poll(() => cluster.log(name), PATIENCE).toMatch(/has no permit.*mount the volumes.*sherd permit/);
     await expect(incr()).rejects.toThrow("ECONNREFUSED");
+    await expect
+      .poll(() => sherd("status", "--http-port", `${cluster.firstNode.httpPort}`), PATIENCE)
+      .toEqual({ code: 2, output: expect.stringMatching(/has no data.*permit.*mount the volumes/s) });
   };
   await startAndWait();
   await cluster.permit();

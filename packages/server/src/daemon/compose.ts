@@ -52,6 +52,7 @@ import { withTimeout } from "./timeout.ts";
 import { NodeTls } from "./tls.ts";
 import { SavedUsers } from "./users.ts";
 import { type UsersWatch, watchUsers } from "./users-watch.ts";
+import { WaitingPort } from "./waiting-port.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
 const readModule = (file: string): Uint8Array => readFileSync(new URL(file, WASM_FOLDER));
@@ -132,6 +133,21 @@ async function cleanUpFailedStart(cleanup: CleanupStack, logger: NodeConfig["log
   }
 }
 
+/** Until the node has joined or may bootstrap, its HTTP port says if it lacks a permit. */
+async function joinExplainingWait(
+  config: NodeConfig,
+  env: Env,
+  network: Parts["network"],
+  tls: NodeTls,
+): Promise<NodeConfig> {
+  const port = new WaitingPort(config, tls);
+  try {
+    return await joinOrBootstrap(config, env, network, () => port.open());
+  } finally {
+    await port.close();
+  }
+}
+
 async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Parts> {
   checkNotOutdated(given.dataDirectory);
   const { logger, fatal } = given;
@@ -155,7 +171,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
     tls: tls.peers,
   });
   cleanup.add("the peer port", () => network.close());
-  const config = await joinOrBootstrap(given, envOf("peer", env), network);
+  const config = await joinExplainingWait(given, envOf("peer", env), network, tls);
   const map = usersOf(config.plan);
   const parameterVersions = recordParameterVersions(disk, config.parameters ?? [], map.version);
   const events = new EventForwarder(fatal, config, disk);

@@ -28,6 +28,7 @@ export async function joinOrBootstrap(
   config: NodeConfig,
   env: Env,
   network: Pick<Network, "dial">,
+  onLackingPermit?: () => Promise<void>,
 ): Promise<NodeConfig> {
   const { joinState } = config;
   const alone = config.seeds.length === 0;
@@ -55,28 +56,32 @@ export async function joinOrBootstrap(
       if (otherPlan === undefined) return config;
       joinState.recordPlan(otherPlan);
       return { ...config, plan: otherPlan, clusterId: otherPlan.clusterId };
-    } else {
-      reportNoMember(config, joinState, { begun, attempts, silences });
+    } else if (reportNoMember(config, joinState, { begun, attempts, silences })) {
+      await onLackingPermit?.();
     }
     await sleep(JOIN_RETRY_MS);
   }
 }
 
-/** Says why the node waits, once it has asked for long enough. Throws SHERD_UNREACHABLE if it must not wait any longer. */
+/**
+ * Says why the node waits, once it has asked for long enough, and returns whether it waits for a permit. Throws
+ * SHERD_UNREACHABLE if it must not wait any longer.
+ */
 function reportNoMember(
   { name, seeds }: NodeConfig,
   state: JoinState,
   { begun, attempts, silences }: { begun: string | undefined; attempts: number; silences: number },
-): void {
+): boolean {
   const alone = seeds.length === 0;
   const isolated = state.plan === undefined ? "has no address of another node (--seeds)" : "has no data";
   const asked = alone ? `${name} ${isolated}` : `No node at ${seeds.join(", ")} could admit ${name}, which has no data`;
   const why = `${asked}${begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${begun}`}.`;
   const advice = begun === undefined ? undefined : state.begunAdvice;
   const lacksPermit = begun !== undefined && state.plan !== undefined && (alone || silences >= SILENT_ROUNDS_MIN);
-  if (lacksPermit && state.onNoCluster(`${why} ${advice}`)) return;
+  if (lacksPermit && state.onNoCluster(`${why} ${advice}`)) return true;
   if ((alone || attempts >= ATTEMPTS_MAX) && !state.onOperatorNeeded(why))
     throw new SherdError("SHERD_UNREACHABLE", why, { advice });
+  return false;
 }
 
 /** If a running cluster does not recognize the node's own plan, tries the other plans. */

@@ -91,7 +91,7 @@ const TIMEOUTS: readonly unknown[] = ["ABORT_ERR", "ETIMEDOUT", "SHERD_CLIENT_TI
 const SILENT: Finding = {
   what: "timed out without a reply",
   advice:
-    "Check that the host is up, that no firewall drops the traffic, and that the process is not stopped or overloaded.",
+    "Check that the host is up, that no firewall drops the traffic, and that the process is not stopped or overloaded. A proxy is also silent while no node serves; ask a node with `sherd status --host HOST --http-port PORT`.",
 };
 
 function networkFinding(code: string | undefined): Finding | undefined {

@@ -6,6 +6,7 @@ import { sendHttpRequest } from "../../daemon/http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
 import { socketText } from "../../daemon/ports.ts";
 import { KNOWN_MAP_HEADER, mapTagOf } from "../../front/known-map.ts";
+import { WAITS_FOR_PERMIT_HEADER } from "../../front/waiting-header.ts";
 import { clusterMapSchema } from "../../planning/plan-json.ts";
 import { type ClusterStatus, type NodeReport, summarize } from "../../status/status-summary.ts";
 
@@ -177,7 +178,8 @@ export async function askNamedNode(host: string, httpPort: number, options: AskO
   const reply = await askNode(host, httpPort, options);
   if (!(reply instanceof Error)) return reply;
   const code = reply instanceof NotAdmitted ? "SHERD_NOT_ADMITTED" : "SHERD_UNREACHABLE";
-  throw new SherdError(code, `${socketText(host, httpPort)}: ${reply.message}.`, { cause: reply });
+  const advice = reply instanceof WaitsForPermit ? WITHOUT_DATA : undefined;
+  throw new SherdError(code, `${socketText(host, httpPort)}: ${reply.message}.`, { cause: reply, advice });
 }
 
 /** If the versions are equal, prefers the map with a membership, which a node of an older release does not report. */
@@ -220,6 +222,11 @@ export async function askNode(
 /** Authentication or authorization failed, so a retry would not help. */
 class NotAdmitted extends Error {}
 
+export class WaitsForPermit extends Error {}
+
+export const WITHOUT_DATA =
+  "If the cluster has run before, mount the volumes with its data, and start its other nodes. If all its data is lost, see docs/guide/backup.md, After the loss of all nodes. The node's log says how to permit a new, empty cluster.";
+
 const NOT_ADMITTED: Readonly<Record<number, string>> = {
   401: "the node requires a valid user name and password (HTTP 401)",
   403: "the user may not run INFO (HTTP 403)",
@@ -238,8 +245,10 @@ async function get(
   const limits = { timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
   const ownPath = withUsage === true ? "/status?usage" : "/status";
   const path = peer === undefined ? ownPath : `/status?peer=${peer}`;
-  const { status, text } = await sendHttpRequest({ host, port, path, headers, tls, ...limits });
+  const { status, text, headers: replied } = await sendHttpRequest({ host, port, path, headers, tls, ...limits });
   if (status === 200) return text;
+  if (replied[WAITS_FOR_PERMIT_HEADER] !== undefined)
+    throw new WaitsForPermit("the node has no data, and waits for a member of its cluster or for a permit to form one");
   const notAdmitted = NOT_ADMITTED[status];
   throw notAdmitted === undefined ? new Error(`HTTP ${status}`) : new NotAdmitted(notAdmitted);
 }

@@ -2,8 +2,15 @@
 import { checkSherdNode, type IdentityCheck } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
-import { addressText, basicAuthorization, type RespAddress, type TargetAddress } from "../../remote/address.ts";
-import { diagnosed } from "../../remote/diagnosis.ts";
+import {
+  addressText,
+  basicAuthorization,
+  HTTP_PORT_DEFAULT,
+  RESP_PORT_DEFAULT,
+  type RespAddress,
+  type TargetAddress,
+} from "../../remote/address.ts";
+import { CertificateFailure, diagnosed } from "../../remote/diagnosis.ts";
 import { openTarget } from "../../remote/index.ts";
 import { askPorts, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
@@ -11,6 +18,9 @@ import type { AskOptions } from "./ask-status.ts";
 
 const NAME_THE_DATA_PORT =
   "Name the RESP port as --url redis://HOST:PORT, or the gRPC port with --host and --port (docs/run/cli.md#naming-a-cluster).";
+
+/** A node that shares its host with a proxy has the second of these. */
+const USUAL_RESP_PORTS: readonly number[] = [RESP_PORT_DEFAULT, RESP_PORT_DEFAULT + 1];
 
 const askOptionsOf = ({ tls, credentials }: RespAddress): AskOptions => ({
   tls,
@@ -49,7 +59,7 @@ export class Seed {
 
   async status(withUsage: boolean): Promise<ClusterStatus> {
     if (this.#protocol === "http") return statusAt(this.address, withUsage);
-    const http = this.#http ?? this.#at(await this.#confirm(await askPorts(this.address)), "httpPort");
+    const http = this.#http ?? this.#at(await this.#confirm(await this.#portsOrWhyWaiting()), "httpPort");
     this.#http = undefined;
     const status = await statusAt(http, withUsage);
     this.#http = http;
@@ -67,6 +77,26 @@ export class Seed {
     const address = { ...this.#at(ports, "grpcPort"), protocol: "grpc", announcedBy: ports.ids[0] } as const;
     (await openTarget(address)).close();
     return address;
+  }
+
+  /**
+   * A node that waits for a permit has no RESP port yet, and a proxy in front of it does not reply. Only its HTTP port
+   * can say so. That port is a guess, so it gets no password, and any other reply is ignored.
+   */
+  async #portsOrWhyWaiting(): Promise<NodePorts> {
+    try {
+      return await askPorts(this.address);
+    } catch (error) {
+      const { host, port, tls } = this.address;
+      const isUnreachable = error instanceof SherdError && error.code === "SHERD_UNREACHABLE";
+      if (!isUnreachable || error instanceof CertificateFailure) throw error;
+      if (!USUAL_RESP_PORTS.includes(port)) throw error;
+      const { askNode, WaitsForPermit, WITHOUT_DATA } = await import("./ask-status.ts");
+      const reply = await askNode(host, HTTP_PORT_DEFAULT, { tls });
+      if (!(reply instanceof WaitsForPermit)) throw error;
+      const detail = `${error.detail} At ${addressText({ host, port: HTTP_PORT_DEFAULT })}, ${reply.message}.`;
+      throw new SherdError(error.code, detail, { cause: error.cause, advice: WITHOUT_DATA });
+    }
   }
 
   #at<Name extends string>(ports: { readonly host: string } & Readonly<Record<Name, number>>, name: Name): RespAddress {
