@@ -2,6 +2,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { groupId, latin1 } from "sherd/core/base";
 import { OK, type Reply } from "sherd/core/execution/commands";
+import { SUM_MS_MAX } from "sherd/core/node";
 import { admitNode, drainNode, emptyMap, replaceNode } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
@@ -11,6 +12,8 @@ import { ClientConnection } from "./workload/connection.ts";
 import { parseMasters, parseScanReply } from "./workload/master-scanner.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, at) => `key${at}`).sort();
+/** Nodes accept listings again this long after a change. The margin covers the drift of their clocks. */
+const SETTLE_MS = SUM_MS_MAX + 500;
 
 /** A cluster with a client that opens a new connection for every command, as a pool may. */
 class Listings extends Scenario {
@@ -219,6 +222,26 @@ test("KEYS and DBSIZE add up although shards change their leader between two rep
   }
 });
 
+test("KEYS fails if slots move to a master that has already replied, and adds up again later", () => {
+  const scenario = new Listings({ shards: 3, copies: 1 }).fill();
+  const source = scenario.leader();
+  const masters = [...scenario.others(source), source];
+  const order = { kind: "range", range: { from: 0, to: 4_000 }, to: groupId(2) } as const;
+  let replies = 0;
+  const move = (): void => {
+    replies += 1;
+    if (replies !== 2) return;
+    source.process?.run(() => source.node?.reshard({ order, bytesPerSecond: 1e7 }, () => undefined));
+    scenario.waitUntil(
+      "the move",
+      () => source.node?.map.layout !== undefined && source.node.map.reshard === undefined,
+    );
+  };
+  expect(scenario.survey(masters, move)).toBe("TRYAGAIN");
+  scenario.runFor(SETTLE_MS);
+  expect(scenario.survey(masters)).toBe("right");
+});
+
 test.each([3, 5])(
   "with %d shards, the topologies from before, during and after a node's outage all add up",
   (shards) => {
@@ -226,13 +249,14 @@ test.each([3, 5])(
     const before = scenario.masters();
     const failed = before[1]!;
     failed.process?.crash("power");
-    scenario.runFor(5_000);
+    scenario.runFor(5_000 + SETTLE_MS);
     const during = scenario.masters();
     expect([during.includes(failed), scenario.survey(during)]).toEqual([false, "right"]);
     failed.start();
     const leadsAgain = (): boolean =>
       failed.node?.map.shards.some(({ group }) => failed.node?.replicaOf(group)?.leads) === true;
     scenario.waitUntil("its leaderships", leadsAgain, { msMax: 90_000 });
+    scenario.runFor(SETTLE_MS);
     expect([scenario.survey(before), scenario.survey(during)]).toEqual(["right", "right"]);
   },
 );
@@ -241,9 +265,15 @@ test("a client whose only master has lost all shards gets an error, and one with
   const scenario = new Listings({ shards: 3 }).fill();
   const [one, other, third] = scenario.masters() as [SimHost, SimHost, SimHost];
   scenario.moveLeaders(other, one);
+  scenario.runFor(SETTLE_MS);
   expect(scenario.survey([one, other, third])).toBe("right");
   scenario.moveLeaders(third, one);
+  scenario.runFor(SETTLE_MS);
   expect([scenario.survey([one]), scenario.survey([one, other, third])]).toEqual(["right", "right"]);
+  // The preferred nodes have taken their shards back meanwhile.
+  for (const from of [other, third]) scenario.moveLeaders(from, one);
   scenario.moveLeaders(one, other);
-  expect([scenario.survey([one]), scenario.survey([other])]).toEqual(["TRYAGAIN", "right"]);
+  expect(shown(scenario.ask(one, "dbsize"))).toMatch(/TRYAGAIN The masters have changed/);
+  scenario.runFor(2 * SETTLE_MS);
+  expect(scenario.survey(scenario.masters())).toBe("right");
 });

@@ -21,6 +21,13 @@ export class SlotSet {
     return this;
   }
 
+  equals(other: SlotSet): boolean {
+    const [own, others] = [this.ranges(), other.ranges()];
+    return (
+      own.length === others.length && own.every(({ from, to }, at) => others[at]?.from === from && others[at].to === to)
+    );
+  }
+
   /** Returns the members that lie within a range, as ascending ranges that do not touch. */
   ranges(within: SlotRange = ALL_SLOTS): SlotRange[] {
     const members = this.#members.subarray(0, within.to + 1);

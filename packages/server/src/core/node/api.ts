@@ -64,7 +64,7 @@ export interface NodeApi {
   leaderOf(group: GroupId): LeaderHint | undefined;
   /** Names the masters for a topology, and knows the slots that recent topologies may show at this node. */
   readonly listingScope: Pick<ListingScope, "nameMasters" | "slots" | "slotsOfScan" | "hasOneShard"> & {
-    readonly listers: Pick<ListingScope["listers"], "listerOf" | "mayMissLister">;
+    readonly listers: Pick<ListingScope["listers"], "listerOf" | "mayMissLister" | "mayStraddleChange">;
   };
   /** Returns true if `node` is this node, or if this node has a connection to `node`. */
   isUp(node: NodeId): boolean;

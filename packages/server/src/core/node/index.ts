@@ -60,6 +60,7 @@ export {
   FEED_SILENCE_MS,
   type KeyChanges,
 } from "./key-changes/index.ts";
+export { Listers, SUM_MS_MAX } from "./listing-scope/listers.ts";
 export { ListingScope } from "./listing-scope/listing-scope.ts";
 export { FALLBACK_IDLE_MS, FALLBACK_PERIOD_BATCHES, LOCK_RETRIES_MAX, LockConflicts } from "./lock-conflicts.ts";
 export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";

@@ -26,7 +26,7 @@ const BOOTSTRAP_MS = 30_000;
 
 export interface ListingScopeDependencies extends SavedSlotsDependencies {
   readonly self: NodeId;
-  readonly env: Pick<Env, "monotonicMs" | "wallMs">;
+  readonly env: Pick<Env, "monotonicMs">;
   readonly map: Pick<LocalMap, "current" | "isCurrent">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly log: Pick<Log, "last">;
@@ -65,8 +65,8 @@ export class ListingScope {
   /** The last time at which this node led each shard, named itself as its master, or inherited it (see `Promotions`). */
   readonly #ledMs: Map<GroupId, number> = new Map();
   #slots: ReadonlyMap<GroupId, readonly SlotRange[]>;
-  /** The shards that topologies show. */
-  #listed: ReadonlySet<GroupId>;
+  /** The shards that topologies show, with their slots. */
+  #listed: ReadonlyMap<GroupId, readonly SlotRange[]>;
   /** The slots that have left each shard. They expire together, which limits the records to one per shard. */
   readonly #departed: Map<GroupId, FormerSlots> = new Map();
   /** The slots of an earlier process at this node's address. */
@@ -81,15 +81,19 @@ export class ListingScope {
   constructor(deps: ListingScopeDependencies, hasRestarted: boolean) {
     const nowMs = deps.env.monotonicMs();
     this.#deps = deps;
-    this.listers = new Listers({
-      self: deps.self,
-      env: deps.env,
-      retentionMs: RETENTION_MS,
-      isUp: (node) => deps.hints.isUp(node),
-      isListed: (group) => this.#listed.has(group),
-      isNew: () => deps.env.monotonicMs() < this.#bootstrapEndMs,
-    });
-    this.#listed = new Set(deps.map.current.shards.map(({ group }) => group));
+    this.listers = new Listers(
+      {
+        self: deps.self,
+        env: deps.env,
+        retentionMs: RETENTION_MS,
+        isUp: (node) => deps.hints.isUp(node),
+        isListed: (group) => this.#listed.has(group),
+        slotsOf: (group) => this.#listed.get(group) ?? [],
+        isNew: () => deps.env.monotonicMs() < this.#bootstrapEndMs,
+      },
+      hasRestarted,
+    );
+    this.#listed = new Map(deps.map.current.shards.map(({ group, slots }) => [group, slots]));
     this.#saved = new SavedSlots(deps);
     this.#slots = slotsByShard(deps.map.current);
     this.#inherited = { ranges: this.#saved.ranges, atMs: nowMs };
@@ -155,8 +159,10 @@ export class ListingScope {
       this.#departed.set(group, { ranges: ranges.ranges(), atMs });
     }
     this.#slots = slots;
-    this.#listed = new Set(map.shards.map(({ group }) => group));
-    this.listers.onMap(map.nodes);
+    // The shards of a joining node's first map are not new.
+    const added = map.shards.map(({ group }) => group).filter((one) => this.#listed.size > 0 && !this.#listed.has(one));
+    this.#listed = new Map(map.shards.map((shard) => [shard.group, shard.slots]));
+    this.listers.onMap(map.nodes, added);
     // A successor usually has the address of the node that it replaces, and cannot know what that node has led.
     if (map.membership?.leaving.some(({ successor }) => successor === this.#deps.self) === true)
       this.#inherited = { ranges: [ALL_SLOTS], atMs };

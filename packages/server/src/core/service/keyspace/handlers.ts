@@ -82,6 +82,7 @@ function dbsize(client: KeyspaceClient, node: NodeApi): AsyncReply {
   const asyncReply = new AsyncReply();
   planShare(client, node, (listing) => {
     if ("type" in listing) return asyncReply.complete(listing);
+    if (listing.keyCount !== undefined) return asyncReply.complete(integer(listing.keyCount));
     if (node.map.reshard !== undefined || node.map.layout !== undefined)
       return countByRanges(listing, node, asyncReply);
     countAll(listing, node, asyncReply, (counts) => {

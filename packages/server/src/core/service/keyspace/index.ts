@@ -9,8 +9,9 @@
  * - SCAN returns every key that exists during the whole iteration (`scan.ts` explains why). The connection keeps no
  *   state for it.
  * - On the cluster port, a command covers only some shards, because cluster clients ask every master (`listing.ts`).
- *   KEYS and DBSIZE cover those whose lister is this node. The others cover the slots that this node leads or has
- *   recently led, and leave a shard out only if they know that another node leads it.
+ *   KEYS and DBSIZE cover those whose lister is this node, and fail if the masters' replies may not add up
+ *   (`planShare`). The others cover the slots that this node leads or has recently led, and leave a shard out only if
+ *   they know that another node leads it.
  *
  * It does not: read rows or check expiry (the replica does).
  */

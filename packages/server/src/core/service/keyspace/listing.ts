@@ -1,17 +1,9 @@
-import { ALL_SLOTS, latin1, latin1Bytes, type Slot, type SlotRange, type SlotSet } from "../../base/index.ts";
+import { ALL_SLOTS, type GroupId, latin1, latin1Bytes, type Slot, type SlotRange, SlotSet } from "../../base/index.ts";
 import { type ErrorReply, noEffectError, slotOfKey } from "../../execution/commands/index.ts";
-import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
+import type { ViewReplies } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import {
-  errorAmong,
-  type KeyspaceClient,
-  leads,
-  oneSlotPerShard,
-  type ShardSlots,
-  sendToShards,
-  slotsInScope,
-  slotsToRead,
-} from "./shards.ts";
+import { askShards } from "./one-moment.ts";
+import { type KeyspaceClient, leads, oneSlotPerShard, type ShardSlots, slotsInScope, slotsToRead } from "./shards.ts";
 
 /** Only keys of one slot match a pattern that has a literal hash tag before its first special character. */
 const TAGGED_PATTERN = /^[^*?[\\{]*(\{[^*?[\\}]+\})/;
@@ -38,6 +30,8 @@ export const slotsToClear = (client: KeyspaceClient, node: NodeApi): ShardSlots[
 export interface Listing {
   readonly ranges: readonly ShardSlots[];
   readonly reader: KeyspaceClient;
+  /** The number of keys in those slots, if the planning has counted them. */
+  readonly keyCount?: number;
 }
 
 /**
@@ -69,7 +63,11 @@ const ALL_LEADERS = { redirect: false, allowStale: false } as const;
 const NO_LISTER = noEffectError("TRYAGAIN", "The masters are changing, so their replies would not add up to all keys");
 const OLD_TOPOLOGY = noEffectError(
   "TRYAGAIN",
-  "The masters have changed, so the replies of those that this client knows may lack keys. Ask for the topology and connect again, or use SCAN or the RESP port",
+  "The masters have changed, so the replies of those that this client knows may lack keys. This error ends when the client sends CLUSTER SLOTS on this connection, or gets the topology elsewhere and reconnects to its masters. SCAN and the RESP port are not affected",
+);
+const SHARE_CHANGED = noEffectError(
+  "TRYAGAIN",
+  "Keys have passed from one master to another, so the masters' replies may not add up. Ask all masters again in a few seconds, or use SCAN or the RESP port",
 );
 
 /** With one shard, every node reports all keys, as a replica of Redis does. A client may still take it for the master. */
@@ -80,22 +78,40 @@ export const withOneShardInScope = (client: KeyspaceClient, node: NodeApi): Keys
 
 /**
  * Plans a listing that no other node repeats, for a client that adds up the replies of all masters. On the cluster port
- * it covers the shards whose lister is this node (see `Listers`), and fails if the client may not ask all listers.
+ * it covers the shards whose lister is this node (see `Listers`), and fails if the replies may not add up.
  */
 export function planShare(client: KeyspaceClient, node: NodeApi, done: (listing: Listing | ErrorReply) => void): void {
   const all = slotsInScope(ALL_LEADERS, node);
   if (!client.redirect || !node.requestLimits.rules.keepsListers || all.length === 0)
     return planListing(client, node, { range: ALL_SLOTS, extra: undefined }, done);
+  const shards = [...oneSlotPerShard(all).keys()];
+  const count = { action: "count", database: client.database ?? 0 } as const;
+  // Every shard is asked, because a node that lags cannot know which of them it should list. A leader announces the
+  // lister before it replies, and its reply has the slots that the shard really owns.
+  askShards(
+    node,
+    shards,
+    () => count,
+    (counts, error) => {
+      const refusal = error ?? checkSum(client, node, counts);
+      if (refusal !== undefined) return done(refusal);
+      const isOwn = (group: GroupId): boolean => node.listingScope.listers.listerOf(group) === node.id;
+      const own = slotsInScope(ALL_LEADERS, node).filter(({ group }) => isOwn(group));
+      const keyCount = [...counts].reduce((sum, [group, reply]) => sum + (isOwn(group) ? reply.keyCount : 0), 0);
+      done({ ...listingOf(own, client, node), keyCount });
+    },
+  );
+}
+
+/** Returns an error if this node's share and the other replies that the client adds up may not have each slot once. */
+function checkSum(client: KeyspaceClient, node: NodeApi, counts: ViewReplies): ErrorReply | undefined {
   const { listers } = node.listingScope;
-  const undecided = oneSlotPerShard(all.filter(({ group }) => listers.listerOf(group) === undefined));
-  // These reads only wait for the leaders, which announce the listers before they reply.
-  sendToShards(ALL_LEADERS, node, SHARD_KEYS, [], undecided, (replies) => {
-    const ranges = slotsInScope(ALL_LEADERS, node);
-    const error = errorAmong(replies);
-    if (error !== undefined) return done(error);
-    if (ranges.some(({ group }) => listers.listerOf(group) === undefined)) return done(NO_LISTER);
-    if (listers.mayMissLister(client)) return done(OLD_TOPOLOGY);
-    const own = ranges.filter(({ group }) => listers.listerOf(group) === node.id);
-    done(listingOf(own, client, node));
-  });
+  const { shards } = node.map;
+  if (shards.some(({ group }) => listers.listerOf(group) === undefined)) return NO_LISTER;
+  const mayStraddleChange = listers.mayStraddleChange(client);
+  if (listers.mayMissLister(client)) return OLD_TOPOLOGY;
+  const isMapRight = shards.every(({ group, slots }) =>
+    new SlotSet(slots).equals(new SlotSet(counts.get(group)?.owned ?? [])),
+  );
+  return mayStraddleChange || !isMapRight ? SHARE_CHANGED : undefined;
 }

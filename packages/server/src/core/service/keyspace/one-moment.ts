@@ -59,7 +59,7 @@ export function closeView(node: NodeApi, shard: GroupId, { id, next }: ViewReply
   if (next !== undefined) askShard(node, shard, { action: "close", id }, () => {});
 }
 
-function askShards(
+export function askShards(
   node: NodeApi,
   shards: readonly GroupId[],
   requestFor: (shard: GroupId) => ViewRequest,

@@ -26,8 +26,8 @@ export interface KeyspaceClient extends KeyScope {
   readonly allowStale: boolean;
   /** The default is 0. */
   readonly database?: number;
-  /** The time at which the connection was opened. A cluster client's topology is usually no older. */
-  readonly openedMs?: number;
+  /** The monotonic time at which the connection was opened. A cluster client's topology is usually no older. */
+  readonly connectedMs?: number;
   /** Overrides the cluster's setting for this client: see `isAtomicFor`. */
   readonly atomicMultiKeyCommands?: boolean | undefined;
   /** The setting `read-only` does not apply to this client. */

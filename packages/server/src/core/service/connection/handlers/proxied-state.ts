@@ -84,6 +84,7 @@ const HANDLING: Readonly<Record<StateName, Handling>> = {
   id: "connection",
   socket: "connection",
   openedMs: "connection",
+  connectedMs: "connection",
   activeMs: "connection",
   inputBytes: "connection",
   commands: "connection",

@@ -93,6 +93,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   /** Set while a SHERD.AWAIT has returned an offer. Call it when the attempt has completed, or will not come. */
   onAttemptEnd: ((isWithdrawn: boolean) => void) | undefined;
   readonly openedMs: number;
+  /** The same moment on the node's monotonic clock. */
+  readonly connectedMs: number;
   /** These three are set by CLIENT SETNAME and CLIENT SETINFO. */
   name = "";
   libraryName = "";
@@ -186,6 +188,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.isOnClusterPort = redirect;
     this.#server = shared;
     this.openedMs = openedMs;
+    this.connectedMs = nowMs;
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access, node);

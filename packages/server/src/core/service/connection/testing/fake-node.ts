@@ -290,7 +290,11 @@ export class FakeNode implements NodeApi {
     slots: () => new SlotSet(this.formerSlots),
     slotsOfScan: () => this.listingScope.slots(),
     hasOneShard: false,
-    listers: { listerOf: (group) => this.leaderOf(group)?.node, mayMissLister: () => false },
+    listers: {
+      listerOf: (group) => this.leaderOf(group)?.node,
+      mayMissLister: () => false,
+      mayStraddleChange: () => false,
+    },
   };
 
   isVoteOnly(): boolean {
