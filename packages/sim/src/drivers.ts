@@ -1,4 +1,5 @@
 import { BROKEN_LINKS, playBrokenLinks, SPARSE_LINKS } from "./broken-links/index.ts";
+import { CLUSTER_SUMS, playClusterSums } from "./cluster-sums.ts";
 import { CONVOYS, playConvoys } from "./convoys.ts";
 import { CUT_OFF, playCutOff } from "./cut-off/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
@@ -35,6 +36,7 @@ type Driver = (world: World, options: DriverOptions) => number;
  */
 export const DRIVERS: Readonly<Record<string, Driver>> = {
   [BROKEN_LINKS]: playBrokenLinks,
+  [CLUSTER_SUMS]: playClusterSums,
   [CONVOYS]: playConvoys,
   [CUT_OFF]: playCutOff,
   [FAILED_COMMANDS]: playFailedCommands,

@@ -365,6 +365,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   "subscriber-counts": scripted(
     "scripts count subscribers who come and go, while a node is late or the coordinator fails",
   ),
+  "cluster-sums": scripted("a cluster client adds up KEYS and DBSIZE of its masters, while leaders and slots move"),
   "map-edits": scripted(
     "the reply to a change of users or settings is lost, and another operator takes the change back",
   ),

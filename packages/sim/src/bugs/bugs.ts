@@ -35,6 +35,7 @@ import { level3Bugs } from "./level-3-bugs.ts";
 import { levelBugs } from "./level-bugs.ts";
 import { limitBugs } from "./limit-bugs.ts";
 import { linkBugs } from "./link-bugs.ts";
+import { listerBugs } from "./lister-bugs.ts";
 import {
   diskAcknowledgesEarly,
   logPersistsEarly,
@@ -480,6 +481,7 @@ export const bugs: readonly Bug[] = [
   ...cutOffBugs,
   ...walBugs,
   ...presetBugs,
+  ...listerBugs,
   ...subscriberCountBugs,
   ...convoyBugs,
   ...fenceBugs,

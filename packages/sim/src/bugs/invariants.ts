@@ -143,6 +143,7 @@ export const INVARIANTS = [
   "replicas converge to the planned placement",
   "replicas have identical rows",
   "KEYS sees one moment",
+  "the masters' replies add up, or one is an error",
   "replies match their commands",
   "request ids are unique across restarts",
   "SCAN and DBSIZE match the existing keys",
