@@ -44,7 +44,7 @@ class Fixture {
     return new ListingScope(
       {
         self: SELF,
-        env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
+        env: { monotonicMs: () => this.nowMs },
         disk,
         warnings: { log: (_nowMs, _level, key) => void this.warnings.push(key) },
         map: this.map,
