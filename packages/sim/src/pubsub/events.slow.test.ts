@@ -157,6 +157,7 @@ test("a new leader that has recorded nothing, because it lacked the setting, clo
   const { scenario, leader, second, third, open, listen } = startWith("");
   const { events } = second.node!.components.pubsub;
   const stale = vi.spyOn(events, "onMap").mockReturnValue();
+  vi.spyOn(events.setting, "receive").mockReturnValue();
   const client = open(leader);
   client.ask("CONFIG SET notify-keyspace-events EA");
   scenario.runFor(4_000);
@@ -170,6 +171,55 @@ test("a new leader that has recorded nothing, because it lacked the setting, clo
   scenario.transferLeader(second);
   scenario.runFor(1_000);
   expect(listener()).toEqual(closed());
+});
+
+describe("a CONFIG SET whose cluster map has not reached a node", () => {
+  const TURN_ON = "CONFIG SET notify-keyspace-events EA";
+  /** The node gets no map, and hears nothing from `deafTo`. */
+  const keepStale = (host: SimHost, deafTo: SimHost) => {
+    vi.spyOn(host.node!.components.map, "update").mockReturnValue();
+    intercept(host, deafTo, undefined, (tag) => tag === MessageTag.eventSetting);
+  };
+
+  test("is followed by that leader, which learns the value from the replica that it needs for a quorum", () => {
+    const { scenario, leader, second, third, open, listen } = startWith("");
+    keepStale(leader, second);
+    expect(open(second).ask(TURN_ON)).toBe("OK");
+    const listeners = [leader, third].map((host) => listen(host));
+    open(leader).ask("SET a 1");
+    scenario.runFor(1_000);
+    for (const each of listeners) expect(each()).toEqual(connected("set a"));
+  });
+
+  test("is followed by a node that was down, from its first link on", () => {
+    const { scenario, second, third, open, listen } = startWith("");
+    kill(third);
+    expect(open(second).ask(TURN_ON)).toBe("OK");
+    const listener = listen(second);
+    const { map: own } = second.node!.components;
+    const prototype = Object.getPrototypeOf(own) as typeof own;
+    const { update } = prototype;
+    const stale = vi.spyOn(prototype, "update").mockImplementation(function (this: typeof own, map) {
+      if (this !== third.node?.components.map) update.call(this, map);
+    });
+    onTestFinished(() => stale.mockRestore());
+    third.start();
+    scenario.runFor(1_000);
+    scenario.transferLeader(third);
+    open(second).ask("SET a 1");
+    scenario.runFor(500);
+    expect(listener()).toEqual(connected("set a"));
+  });
+
+  test("is not acknowledged if a shard could commit with only such nodes", () => {
+    const { scenario, cluster, open } = startWith("", { nodes: 5, copies: 3 });
+    const replicas = cluster.hosts.filter(({ node }) => node?.replicaOf(scenario.group) !== undefined);
+    const client = open(scenario.others(...replicas)[0]!);
+    const stale = replicas.slice(1).map(({ node }) => vi.spyOn(node!.components.map, "update").mockReturnValue());
+    expect(client.ask(TURN_ON)).toMatch(/INDETERMINATE the settings are stored/);
+    stale[0]!.mockRestore();
+    expect(client.ask(TURN_ON)).toBe("OK");
+  });
 });
 
 test("changes of the setting under load close nobody", () => {
@@ -223,6 +273,23 @@ describe("keymiss, which is in no log,", () => {
     else kill(leader);
     scenario.runFor(5_000);
     expect(listeners.map((each) => each())).toEqual([closed("keymiss a"), connected()]);
+  });
+
+  test.each(["never returns", "returns after a restart"])("closes later subscribers if a cut-off node %s", (fate) => {
+    const { scenario, second, third, open, listen } = startWith("EAm");
+    const reader = open(third, true);
+    reader.ask("READONLY");
+    scenario.isolate(third);
+    scenario.runFor(7_000);
+    const listeners = ["keymiss", "set"].map((event) => listen(second, `SUBSCRIBE __keyevent@0__:${event}`));
+    expect(reader.ask("GET lost")).not.toMatch(/error/);
+    kill(third);
+    if (fate !== "never returns") {
+      scenario.cluster.network.heal();
+      third.start();
+    }
+    scenario.runFor(11_000);
+    expect(listeners.map((each) => each())).toEqual([closed(), connected()]);
   });
 });
 

@@ -37,7 +37,7 @@ import type { RepeatedAppends } from "./repeated-appends.ts";
 
 export interface PeerEventsDependencies {
   readonly env: Env;
-  readonly links: Pick<PeerLinks, "writeQueued">;
+  readonly links: Pick<PeerLinks, "writeQueued" | "isUp">;
   readonly raft: Pick<RaftCore, "step">;
   readonly backlogLimit: BacklogLimit;
   readonly routing: Routing;
@@ -128,6 +128,7 @@ export class PeerEvents implements PeerLinksHandler {
   onUp(node: NodeId): void {
     if (this.#deps.recovery.isHalted) return;
     const { env, bootstrapBarrier, hints, leadership, replicas, routing, mapChanges } = this.#deps;
+    this.#deps.pubsub.events.setting.tell(node);
     bootstrapBarrier.onHandshake(node);
     this.#deps.networkMonitor.sendReport(node);
     this.#deps.pubsub.linkUp(node);
@@ -179,6 +180,8 @@ export class PeerEvents implements PeerLinksHandler {
     const { replicas, stoppedReplicas, backlogLimit, elections, raft } = this.#deps;
     const replica = replicas.get(group);
     if (replica === undefined || replica.stopped !== undefined || stoppedReplicas.ignores(replica, from)) return;
+    // A link carries messages shortly before it is up, and the response must not precede the setting.
+    if (!this.#deps.links.isUp(from)) this.#deps.pubsub.events.setting.tell(from);
     replica.messagesReceived += 1;
     const term = termOf(message);
     replica.lastMessages.set(from, { term, ageTicks: 0 });
@@ -289,6 +292,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.shardEvents:
       case MessageTag.resendEvents:
       case MessageTag.readEvents:
+      case MessageTag.eventSetting:
         return deps.pubsub.events.receive(from, message);
       default:
         return unreachable(message);

@@ -47,7 +47,7 @@ interface Dependencies extends PublisherDependencies, Pick<KeyspaceEventsDepende
 
 export type NumberedPubSubApi = Pick<
   NumberedPubSub,
-  "attach" | "confirms" | "publish" | "publishAndWait" | "confirm" | "mayPipeline"
+  "attach" | "confirms" | "publish" | "publishAndWait" | "confirm" | "confirmEventSetting" | "mayPipeline"
 >;
 
 /** Connects the parts of this folder to each other, to the links and to the event loop. */
@@ -128,6 +128,11 @@ export class NumberedPubSub {
   /** See `Publisher.confirm`. `confirms` must be true. */
   confirm(done: (isSafe: boolean) => void): void {
     this.#publisher.confirm(done);
+  }
+
+  /** See `EventSetting.confirm`. */
+  confirmEventSetting(msMax: number, done: (isSafe: boolean) => void): void {
+    this.events.setting.confirm(msMax, done);
   }
 
   get mayPipeline(): boolean {

@@ -62,8 +62,8 @@ const MANY_KEYS = 4_096;
  * - `prepared`: all participants have voted yes.
  * - `validated`: the batch has only read, and all participants have confirmed its rows. It needs no commit record.
  * - `conflict`: another writer has changed something that the batch has read.
- * - `failed`: a shard has failed a message, the batch should not have skipped its fetch, the format level has risen, or a
- *   client's session already has the reply to one of the requests.
+ * - `failed`: a shard has failed a message, the batch should not have skipped its fetch, the format level has risen, the
+ *   classes of keyspace events have changed, or a client's session already has the reply to one of the requests.
  * - `newSubscriber`: a script has found no subscriber on a channel that has one now.
  * - `tooLarge`: the rows that the batch reads exceed its memory.
  * - `tooSlow`: the batch's first request has needed too many rounds.
@@ -157,9 +157,13 @@ export class BatchAttempt {
   }
 
   *run(): Task<AttemptOutcome> {
+    const eventClasses = this.#deps.scripts.events?.classes;
     const outcome = yield* this.#runRounds();
+    if (outcome !== "prepared" && outcome !== "validated") return outcome;
+    // This node may have learned only from the shards of a CONFIG SET that was acknowledged before the requests began.
+    if (this.#deps.scripts.events?.classes !== eventClasses) return "failed";
     const { subscribers } = this.batch;
-    if (!subscribers.isUsed || (outcome !== "prepared" && outcome !== "validated")) return outcome;
+    if (!subscribers.isUsed) return outcome;
     const queries = subscribers.withoutSubscribers();
     if (subscribers.confirm(queries, yield* this.#count(queries))) return outcome;
     coverageProbe("coordinator: a channel has got its first subscriber");

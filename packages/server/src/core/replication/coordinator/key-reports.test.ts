@@ -38,6 +38,18 @@ test("keyspace events do not count toward what a request over several shards may
   expect(add).toHaveBeenCalled();
 });
 
+test("a batch runs again if the coordinator learns of new classes of events while it prepares", () => {
+  const cluster = notifying();
+  cluster.events.classes = "";
+  const { encode } = PREPARE_CODEC;
+  const encoded = vi.spyOn(PREPARE_CODEC, "encode").mockImplementation((prepare) => {
+    cluster.events.classes = "$";
+    return encode(prepare);
+  });
+  expect(cluster.run("mset a 1 b 1")).toBe("OK");
+  expect(encoded.mock.lastCall?.[0].changes.events).toMatchObject([{ name: "set" }]);
+});
+
 test("a mark replaces the keyspace events if a prepare has no room for them", () => {
   const cluster = notifying();
   const send = vi.spyOn(cluster.events, "send");

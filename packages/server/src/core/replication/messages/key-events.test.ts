@@ -1,7 +1,14 @@
 import { expect, test } from "vitest";
 import { groupId, utf8Bytes } from "../../base/index.ts";
 import { LOSS_MARK } from "../../execution/commands/index.ts";
-import { decodeMessage, encodeKeyEventMessage, type KeyEventMessage, laneOf, MessageTag } from "./index.ts";
+import {
+  decodeMessage,
+  encodeKeyEventMessage,
+  type KeyEventMessage,
+  laneOf,
+  MessageTag,
+  URGENT_LANE,
+} from "./index.ts";
 
 const events = [{ name: "expired", database: 2, key: utf8Bytes("timer") }, LOSS_MARK];
 const [from, at, to] = [
@@ -16,6 +23,7 @@ const MESSAGES: readonly KeyEventMessage[] = [
   { ...header, ranges: [range, { ...range, isFinal: true }] },
   { tag: MessageTag.readEvents, setting: "Km", number: 4, events },
   { tag: MessageTag.resendEvents, group: groupId(3), from },
+  { tag: MessageTag.eventSetting, setting: "AE", mapVersion: 9 },
 ];
 
 test("messages with keyspace events match their golden bytes, and round-trip", async () => {
@@ -26,6 +34,10 @@ test("messages with keyspace events match their golden bytes, and round-trip", a
 });
 
 test("they share the lane of the leaders' reports on messages, which must not overtake them", () => {
-  for (const message of MESSAGES.slice(0, -1))
+  for (const message of MESSAGES.slice(0, -2))
     expect(laneOf(encodeKeyEventMessage(message))).toBe(MessageTag.published);
+});
+
+test("no message overtakes a notice of the setting", () => {
+  expect(laneOf(encodeKeyEventMessage(MESSAGES.at(-1)!))).toBe(URGENT_LANE);
 });

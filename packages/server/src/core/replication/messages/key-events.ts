@@ -40,14 +40,22 @@ export interface ReadEvents {
   readonly events: readonly KeyEvent[];
 }
 
+/** The newest `notify-keyspace-events` that the sender knows, and the version of a cluster map that has it. */
+export interface SettingNotice {
+  readonly tag: typeof MessageTag.eventSetting;
+  readonly setting: string;
+  readonly mapVersion: number;
+}
+
 export type KeyEventMessage =
+  | SettingNotice
   | ShardEvents
   | ReadEvents
   /** Asks for the group's events from this position on. */
   | { readonly tag: typeof MessageTag.resendEvents; readonly group: GroupId; readonly from: EventPosition };
 
 export const isKeyEventTag = (tag: number): tag is KeyEventMessage["tag"] =>
-  tag >= MessageTag.shardEvents && tag <= MessageTag.readEvents;
+  tag >= MessageTag.shardEvents && tag <= MessageTag.eventSetting;
 
 export function encodeKeyEventMessage(message: KeyEventMessage): Uint8Array {
   const out = new ByteWriter();
@@ -62,7 +70,8 @@ export function encodeKeyEventMessage(message: KeyEventMessage): Uint8Array {
   if (message.tag === MessageTag.readEvents) {
     out.u64(message.number);
     writeKeyEvents(out, message.events);
-  } else {
+  } else if (message.tag === MessageTag.eventSetting) out.u64(message.mapVersion);
+  else {
     out.u64(message.mapVersion);
     out.u32(message.ranges.length);
     for (const range of message.ranges) writeRange(out, range);
@@ -76,6 +85,7 @@ export function decodeKeyEventMessage(tag: KeyEventMessage["tag"], input: ByteRe
   const setting = latin1(input.take(input.u8()));
   if (tag === MessageTag.readEvents) return { tag, setting, number: input.u64(), events: readKeyEvents(input) };
   const mapVersion = input.u64();
+  if (tag === MessageTag.eventSetting) return { tag, setting, mapVersion };
   const ranges: EventRange[] = [];
   for (let left = input.u32(); left > 0; left -= 1) ranges.push(readRange(input));
   return { tag, setting, mapVersion, ranges };

@@ -45,4 +45,5 @@ export const MessageTag = {
   shardEvents: 105,
   resendEvents: 106,
   readEvents: 107,
+  eventSetting: 108,
 } as const;

@@ -3,6 +3,7 @@ import {
   AsyncReply,
   bulkText,
   err,
+  errorReply,
   type NodeHandlers,
   OK,
   quotedName,
@@ -72,11 +73,18 @@ function set(args: readonly Uint8Array[], caller: Caller, sources: AdminSources)
     if (reply !== OK) return asyncReply.complete(reply);
     if (parameters === undefined) applyLocally();
     else clusterParameters.update();
-    whenPeersHaveMap(node, () => asyncReply.complete(OK));
+    if (change.cluster?.notifyKeyspaceEvents === undefined) whenPeersHaveMap(node, () => asyncReply.complete(OK));
+    else
+      node.pubsub.confirmEventSetting(CONFIRMATION_MS_MAX, (isSafe) => asyncReply.complete(isSafe ? OK : NOT_IN_FORCE));
   };
   node.changeSettings(change.cluster ?? {}, complete, caller.isStandbyWriter, parameters);
   return asyncReply;
 }
+
+const NOT_IN_FORCE = errorReply(
+  "INDETERMINATE",
+  "the settings are stored, but a shard may still use the old notify-keyspace-events, because this node reaches no majority of its replicas; repeat the command",
+);
 
 const ONLY_THIS_NODE =
   "CONFIG SET has changed only this node, until it stops, because the cluster is below format level 10. " +

@@ -9,7 +9,6 @@ import {
   LOSS_MARK,
   withLossMark,
 } from "../../../execution/commands/index.ts";
-import { type CurrentMap, clusterSettingsOf } from "../../../replication/cluster/index.ts";
 import {
   decodeMessage,
   encodeKeyChangeMessage,
@@ -19,22 +18,19 @@ import {
   MessageTag,
 } from "../../../replication/messages/index.ts";
 import type { Replica } from "../../../replication/replica/index.ts";
-import type { Upgrade } from "../../../replication/upgrade/index.ts";
 import { type Broadcast, PUBLISHED_QUEUE_BYTES_MAX } from "../../broadcast.ts";
 import { splitIntoMessages } from "../../key-changes/index.ts";
 import type { LocalSubscribers } from "../receiver.ts";
 import { EventReceiver } from "./event-receiver.ts";
 import { EventSender } from "./event-sender.ts";
+import { EventSetting, type EventSettingDependencies } from "./event-setting.ts";
 import { ReadEventChecker } from "./read-event-checker.ts";
 import { EVENTS_MESSAGE_BYTES_TARGET, EVENTS_QUEUE_BYTES_MAX } from "./types.ts";
 
-export interface KeyspaceEventsDependencies {
-  readonly self: NodeId;
+export interface KeyspaceEventsDependencies extends EventSettingDependencies {
   readonly env: Pick<Env, "requestIteration" | "monotonicMs">;
   readonly links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued" | "isUp">;
-  readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly upgrade: Pick<Upgrade, "clusterRules">;
   readonly warnings: RateLimitedLog;
   readonly broadcast: Pick<Broadcast, "receive">;
 }
@@ -46,12 +42,12 @@ export interface KeyspaceEventsDependencies {
 export class KeyspaceEvents implements EventSink {
   classes = "";
   recordsMisses = false;
+  readonly setting: EventSetting;
   readonly #deps: KeyspaceEventsDependencies;
   readonly #subscribers: () => LocalSubscribers;
   readonly #sender: EventSender;
   readonly #receiver: EventReceiver;
   readonly #reads: ReadEventChecker;
-  #setting = "";
   #groups: readonly GroupId[] = [];
   /** The events of this iteration that have no place in a log: those of reads, and of writes below format level 10. */
   #unplaced: (readonly KeyEvent[])[] = [];
@@ -62,6 +58,7 @@ export class KeyspaceEvents implements EventSink {
     const { self, links, map, replicas } = deps;
     this.#deps = deps;
     this.#subscribers = subscribers;
+    this.setting = new EventSetting(deps, (value) => this.#beforeChange(value));
     this.#reads = new ReadEventChecker(
       () => subscribers().ofEvents,
       () => [...map.current.nodes.keys()].every((node) => node === self || links.isUp(node)),
@@ -70,7 +67,7 @@ export class KeyspaceEvents implements EventSink {
       replicas,
       messageOf: (ranges) => ({
         tag: MessageTag.shardEvents,
-        setting: this.#setting,
+        setting: this.setting.value,
         mapVersion: map.current.version,
         ranges,
       }),
@@ -83,7 +80,7 @@ export class KeyspaceEvents implements EventSink {
     });
     this.#receiver = new EventReceiver({
       map,
-      setting: () => this.#setting,
+      setting: () => this.setting.value,
       subscribers: () => subscribers().ofEvents,
       closeAllSubscribers: (why) => subscribers().closeAll(why),
       publish: (setting, events) => this.#publish(setting, events),
@@ -122,7 +119,7 @@ export class KeyspaceEvents implements EventSink {
 
   #sendUnplaced(): void {
     if (this.#unplaced.length === 0) return;
-    const setting = this.#setting;
+    const setting = this.setting.value;
     const isChecked = this.#deps.upgrade.clusterRules.checksKeyEvents;
     const messages = splitIntoMessages(this.#unplaced.flat(), ({ key }) => key.length);
     this.#unplaced = [];
@@ -143,7 +140,7 @@ export class KeyspaceEvents implements EventSink {
   report(nodes: readonly NodeId[]): void {
     this.#sender.report(nodes);
     if (this.#lastUnplaced === 0) return;
-    const [setting, number] = [this.#setting, this.#lastUnplaced];
+    const [setting, number] = [this.setting.value, this.#lastUnplaced];
     const bytes = encodeKeyEventMessage({ tag: MessageTag.readEvents, setting, number, events: [] });
     for (const node of nodes) if (node !== this.#deps.self) this.#send(node, bytes);
   }
@@ -153,6 +150,7 @@ export class KeyspaceEvents implements EventSink {
       this.#reads.checkLeader(from, message);
       return this.#receiver.receive(from, message);
     }
+    if (message.tag === MessageTag.eventSetting) return this.setting.receive(from, message);
     if (message.tag === MessageTag.resendEvents) return this.#sender.resend(from, message.group, message.from);
     this.#reads.check(from, message);
     this.#publish(message.setting, message.events);
@@ -169,15 +167,16 @@ export class KeyspaceEvents implements EventSink {
 
   /** Call this with the groups of each new cluster map. */
   onMap(groups: readonly GroupId[]): void {
-    const isFirstMap = this.#groups.length === 0;
     this.#receiver.onGroupsChanged(this.#groups, groups);
+    this.setting.onMap();
     this.#groups = groups;
-    const setting = clusterSettingsOf(this.#deps.map.current).notifyKeyspaceEvents;
-    if (setting === this.#setting) return;
+  }
+
+  #beforeChange(setting: string): void {
+    const isFirstMap = this.#groups.length === 0;
     if (!isFirstMap) this.#receiver.onSettingChanged();
     this.#sendUnplaced();
     this.#sender.endSetting();
-    this.#setting = setting;
     this.classes = eventClassesOf(setting);
     this.recordsMisses = this.classes.includes("m");
   }
@@ -186,6 +185,7 @@ export class KeyspaceEvents implements EventSink {
   tick(nowMs: number, awakeMs: number): void {
     this.#sender.tick(nowMs);
     this.#receiver.tick(awakeMs);
+    this.#reads.tick(awakeMs, this.recordsMisses && this.#deps.upgrade.clusterRules.checksKeyEvents);
   }
 
   #publish(setting: string, events: readonly KeyEvent[]): void {

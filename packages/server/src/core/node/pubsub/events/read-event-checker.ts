@@ -1,5 +1,6 @@
 import type { GroupId, NodeId } from "../../../base/index.ts";
 import type { ReadEvents, ShardEvents } from "../../../replication/messages/index.ts";
+import { GROUP_SILENCE_MS_MAX } from "../receiver.ts";
 import type { EventSubscribers } from "./types.ts";
 
 /**
@@ -12,6 +13,10 @@ export class ReadEventChecker {
   readonly #numbers = new Map<NodeId, number>();
   readonly #leaders = new Map<GroupId, NodeId>();
   readonly #reachesAllNodes: () => boolean;
+  /** Since when some node has been unreachable, or when that last closed the subscribers. */
+  #unreachedMs: number | undefined;
+  /** A link has gone down since all nodes were last reachable. */
+  #hasLostLink = false;
 
   constructor(subscribers: () => EventSubscribers, reachesAllNodes: () => boolean) {
     this.#reachesAllNodes = reachesAllNodes;
@@ -41,5 +46,24 @@ export class ReadEventChecker {
   linkDown(node: NodeId, recordsMisses: boolean): void {
     this.#numbers.delete(node);
     if (recordsMisses) this.#subscribers().closeForMisses("a node that may have had keymiss events is gone");
+    this.#hasLostLink = true;
+  }
+
+  /**
+   * An unreachable node may go on serving READONLY reads, whose events the subscribers who have come since then miss. These
+   * are closed after each period, and when the node returns or is removed, because a restart resets its numbers.
+   */
+  tick(nowMs: number, recordsMisses: boolean): void {
+    if (!recordsMisses || this.#reachesAllNodes()) {
+      if (recordsMisses && this.#hasLostLink)
+        this.#subscribers().closeForMisses("a node may have had keymiss events while it was unreachable");
+      this.#unreachedMs = undefined;
+      this.#hasLostLink = false;
+      return;
+    }
+    this.#unreachedMs ??= nowMs;
+    if (nowMs - this.#unreachedMs < GROUP_SILENCE_MS_MAX) return;
+    this.#unreachedMs = nowMs;
+    this.#subscribers().closeForMisses("a node that may have keymiss events is unreachable");
   }
 }

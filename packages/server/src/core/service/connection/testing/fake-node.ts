@@ -408,6 +408,7 @@ export class FakeNode implements NodeApi {
   readonly pubsub: NodeApi["pubsub"] = {
     confirms: false,
     mayPipeline: true,
+    confirmEventSetting: (_, done) => done(true),
     attach: () => {},
     confirm: (done) => done(true),
     publish: ({ sharded, channel, message }) =>
