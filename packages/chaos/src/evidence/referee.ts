@@ -59,9 +59,7 @@ export class Referee {
   }
 
   /** A cluster client does not say which nodes it has tried, so the failure of any of them counts. */
-  #verdictOf(seen: Sighting): Verdict {
-    // The clusters have their default settings.
-    const sighting = { ...seen, closesWhenCutOff: true };
+  #verdictOf(sighting: Sighting): Verdict {
     const verdict = judge(sighting, this.#record);
     if (verdict.isAllowed || (sighting.host ?? sighting.proxy) !== undefined) return verdict;
     const verdicts = this.#hosts.map((host) => judge({ ...sighting, host }, this.#record));

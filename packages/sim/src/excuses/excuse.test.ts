@@ -70,6 +70,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   "client gave up": {},
   "job repeated": {},
   "job's lock lost": {},
+  "PUBLISH delayed": { publisher: "b" },
   "write flushed": {},
   "write without a session": {},
 };
@@ -77,6 +78,11 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
 /** For each place of a need, one that meets it and one that does not. */
 const PLACES: Readonly<Record<Need["at"], readonly [Place, Place?]>> = {
   quorum: [{ host: "b" }, { host: "c" }],
+  shards: [{ host: "b" }, { host: "c" }],
+  publisher: [
+    { host: "b", to: "a" },
+    { host: "b", to: "c" },
+  ],
   group: [{ host: "c" }, { host: "x" }],
   node: [{ host: "a" }, { host: "b" }],
   leader: [{ host: "b" }, { host: "c" }],
@@ -188,6 +194,30 @@ describe("an outage", () => {
     record.setVoters(GROUP, [["a", "b", "c"]], 0);
     expect(isAllowedAfter(record, { host: "x" })).toBe(false);
     expect(isAllowedAfter(record, { host: "c" })).toBe(true);
+  });
+});
+
+describe("a node that closes a connection because it is cut off", () => {
+  const close = { ...REQUEST, host: "a", anomaly: "disconnect", closesWhenCutOff: true } as const;
+
+  test("needs a failure for every shard", () => {
+    const record = healthyRecord();
+    const isAllowed = (): boolean => judge({ ...close, shards: [GROUP, OTHER_GROUP] }, record).isAllowed;
+    record.add("down", { host: "b" }, SENT_MS);
+    expect(isAllowed()).toBe(false);
+    record.add("link cut", { host: "x", to: "a" }, SENT_MS);
+    expect(isAllowed()).toBe(true);
+  });
+
+  test.each([
+    [1_000, true],
+    [2_000, false],
+  ])("%i ms after a failed leader was replaced is allowed: %s", (afterMs, isAllowed) => {
+    const record = healthyRecord();
+    record.add("down", { host: "b" }, SENT_MS - 4_000);
+    record.end("leading", { host: "b", group: GROUP }, SENT_MS - 4_000);
+    record.add("leading", { host: "c", group: GROUP }, SENT_MS - afterMs);
+    expect(judge(close, record).isAllowed).toBe(isAllowed);
   });
 });
 

@@ -4,6 +4,9 @@ import type { Circumstances } from "./incident.ts";
 /** Each place at which evidence can be required, in the words of a violation. */
 const PLACES = {
   quorum: "at the client's node, the leader or so many voters that no quorum worked",
+  shards:
+    "for every shard, at the client's node, at a leader without a timely successor or at so many voters that no quorum worked",
+  publisher: "at the publisher's node, the subscriber's node or a link between them",
   group: "at the client's node or a voter of the group",
   node: "at the client's node",
   leader: "at the group's leader",
@@ -13,6 +16,9 @@ const PLACES = {
   anywhere: "anywhere",
 } as const;
 
+/** A node hears of a new leader within this time. */
+const NEW_LEADER_KNOWN_MS = 1_500;
+
 /** A cause that must be in the record. */
 export interface Need {
   /** A failure is any cause that makes its place count as failed. */
@@ -21,6 +27,8 @@ export interface Need {
   /** A cause may have ended this long before the request was sent. */
   readonly withinMs: number;
 }
+
+type GroupService = Period & { readonly group: number | undefined; readonly host: string | undefined };
 
 export function describeNeed({ kinds, at, withinMs }: Need): string {
   const what = kinds === "failure" ? "a failure" : kinds.map((kind) => `"${kind}"`).join(" or ");
@@ -32,12 +40,31 @@ export function describeNeed({ kinds, at, withinMs }: Need): string {
 export function evidenceFor(need: Need, circumstances: Circumstances, record: FaultRecord): Cause | undefined {
   const period = { fromMs: circumstances.fromMs - need.withinMs, untilMs: circumstances.untilMs };
   const { kinds } = need;
-  return causesAt(need.at, { ...circumstances, ...period }, record).find(({ kind }) =>
-    kinds === "failure" ? failsItsPlace(kind) : kinds.includes(kind),
-  );
+  const fits = ({ kind }: Cause): boolean => (kinds === "failure" ? failsItsPlace(kind) : kinds.includes(kind));
+  if (need.at !== "shards") return causesAt(need.at, { ...circumstances, ...period }, record).find(fits);
+  const { host, groups, shards = groups ?? [undefined] } = circumstances;
+  const causes = shards.map((group) => separations({ ...period, group, host }, circumstances, record).find(fits));
+  return causes.includes(undefined) ? undefined : causes[0];
 }
 
-function causesAt(at: Need["at"], circumstances: Circumstances, record: FaultRecord): readonly Cause[] {
+/**
+ * Returns what can have kept the client's node from every leader of a group. The failure of a former leader cannot, if its
+ * successor has led since well before the incident.
+ */
+function separations(service: GroupService, incident: Period, record: FaultRecord): readonly Cause[] {
+  const lasting = leadersOf(service.group, record.during(service)).filter(
+    ({ fromMs, untilMs }) => fromMs <= incident.fromMs - NEW_LEADER_KNOWN_MS && incident.untilMs <= untilMs,
+  );
+  const fromMs = Math.max(service.fromMs, ...lasting.map((leader) => leader.fromMs));
+  const ofLeaders = leadersFailures({ ...service, fromMs }, record);
+  return [...record.causesOfOutage(service), ...ofLeaders];
+}
+
+function causesAt(
+  at: Exclude<Need["at"], "shards">,
+  circumstances: Circumstances,
+  record: FaultRecord,
+): readonly Cause[] {
   const { fromMs, untilMs, proxy, key, slot = -1 } = circumstances;
   const period = { fromMs, untilMs };
   const all = record.during(period);
@@ -49,6 +76,11 @@ function causesAt(at: Need["at"], circumstances: Circumstances, record: FaultRec
   switch (at) {
     case "quorum":
       return services.flatMap((service) => [...record.causesOfOutage(service), ...leadersFailures(service, record)]);
+    case "publisher": {
+      const ends = [circumstances.publisher, circumstances.host];
+      const isEnd = (host: string): boolean => ends.includes(host) || ends.includes(undefined);
+      return all.filter(({ place: { host, to } }) => host !== undefined && isEnd(host) && isEnd(to ?? host));
+    }
     case "group":
       return services.flatMap((service) => record.causesOf(service));
     case "node":
@@ -98,10 +130,7 @@ const isAtLeader = (cause: Cause, leader: Cause): boolean =>
  * Returns what has kept a leader from its quorum or from the client's node. If the record knows no leader, any voter may
  * have been one.
  */
-function leadersFailures(
-  service: Period & { readonly group: number | undefined; readonly host: string | undefined },
-  record: FaultRecord,
-): readonly Cause[] {
+function leadersFailures(service: GroupService, record: FaultRecord): readonly Cause[] {
   const leaders = leadersOf(service.group, record.during(service));
   if (leaders.length === 0) return record.causesOf(service);
   return leaders.flatMap(({ place: { host, group }, fromMs, untilMs }) => {

@@ -157,7 +157,7 @@ const OF_NODES: Table = {
     need(["down", "disk full", "receiving a snapshot", "replica stopped", "replica vote-only"], "group", EVER),
   ),
   "node cut off": hidden({
-    ...anomaly("disconnect", "unknown", ...OUTAGE),
+    ...anomaly("disconnect", "unknown", need("failure", "shards", RECOVERY_MS)),
     when: ({ closesWhenCutOff }) => closesWhenCutOff === true,
   }),
   "subscriber may have missed messages": {
@@ -218,6 +218,8 @@ const OF_HISTORIES: Table = {
     ...anomaly("aborted EXEC", "refused", ...OUTAGE),
     when: ({ wasAbsent }) => wasAbsent === true,
   },
+  // A PUBLISH is acknowledged without a node that is silent, and a script's message takes another link to that node.
+  "PUBLISH delayed": anomaly("PUBLISH overtaken", "unknown", need("failure", "publisher", RECOVERY_MS)),
   "write flushed": anomaly("lost write", "unknown", need(["FLUSHALL in flight"], "anywhere")),
   // Nothing can stop a write without a number on its way.
   "write without a session": anomaly("lost order", "unknown", need(["write without a session"], "key")),

@@ -17,7 +17,8 @@ export interface Message {
   readonly after: Message | undefined;
   /**
    * Like `after`, but for a script's message, which has another source than the PUBLISH. If a link has lost that one, a
-   * node may deliver this one before it closes its subscribers. The PUBLISH must still not arrive later.
+   * node may deliver this one before it closes its subscribers. The PUBLISH may arrive later only if a
+   * failure has delayed it.
    */
   readonly afterOtherSource?: Message | undefined;
   /** The node that runs that PUBLISH, unless a proxy chooses it. No link can delay the PUBLISH for its subscribers. */

@@ -34,7 +34,7 @@ export class Subscriber {
   /** The first time at which the promise held for the present connection's node. */
   #promisedMs = Number.POSITIVE_INFINITY;
   readonly #copies = new Map<Message, number>();
-  /** The missing messages that a later one has overtaken. The connection must end without them. */
+  /** The missing messages that a later one has overtaken. The connection must end without them, unless a failure has delayed them. */
   readonly #overtakenBy = new Map<Message, Message>();
 
   constructor(world: World, host: SimHost, ledger: Ledger, kind: SubscriberKind) {
@@ -71,6 +71,21 @@ export class Subscriber {
       isEvent === true ? MISSES_NO_EVENT : MISSES_NOTHING,
       `the subscriber on ${this.#host.name} since ${this.#sinceMs} ms lacks ${text} ${what}`,
     );
+  }
+
+  /** The manual promises the order of a PUBLISH and a script's message only if no node or link fails. */
+  #mayOvertake({ publishingHost }: Message, { sentMs }: Message): boolean {
+    const host = this.#connection?.isProxied === true ? undefined : this.#host.name;
+    const publisher = publishingHost?.name;
+    if (host !== undefined && host === publisher) return false;
+    const incident = {
+      anomaly: "PUBLISH overtaken",
+      host,
+      publisher,
+      fromMs: sentMs,
+      untilMs: this.#world.nowMs,
+    } as const;
+    return this.#host.referee?.verdictOn(incident).isAllowed === true;
   }
 
   #connect(): void {
@@ -130,7 +145,8 @@ export class Subscriber {
     const { after, afterOtherSource } = message;
     if (after !== undefined && this.#lacks(after)) throw this.#violation(after, `although it has the later ${text}`);
     const later = this.#overtakenBy.get(message);
-    if (later !== undefined) throw this.#violation(message, `until after ${later.text}, which it came before`);
+    if (later !== undefined && !this.#mayOvertake(later, message))
+      throw this.#violation(message, `until after ${later.text}, which it came before`);
     if (afterOtherSource === undefined || this.#copies.has(afterOtherSource)) return;
     const isLocal = !isProxied && message.publishingHost === this.#host;
     if (isLocal || this.#lacks(afterOtherSource)) this.#overtakenBy.set(afterOtherSource, message);

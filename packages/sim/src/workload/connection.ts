@@ -143,7 +143,10 @@ export class ClientConnection {
     const { onClosed = onEnd, onDestroyed = (): void => this.#world.after(0, onEnd) } = this.#handler;
     const judgeEnd = (): void => {
       if (this.#broken || this.#judged === undefined) return;
-      this.#judged.referee.require({ ...this.#judged.conversation.onClosed(), closesWhenCutOff: closesWhenCutOff() });
+      const { referee, conversation } = this.#judged;
+      // A node that has not joined yet knows no shard.
+      const shards = node?.map.shards.length === 0 ? undefined : node?.map.shards.map(({ group }) => group);
+      referee.require({ ...conversation.onClosed(), shards, closesWhenCutOff: closesWhenCutOff() });
     };
     return {
       remoteAddress: "client:1",
