@@ -15,12 +15,14 @@ const GROUP = groupId(3);
 let taken: unknown[];
 let warned: number;
 let fails: Error | undefined;
+let isUp: boolean;
 let messages: PeerEvents;
 
 beforeEach(() => {
   taken = [];
   warned = 0;
   fails = undefined;
+  isUp = true;
   const take = (...what: unknown[]): void => {
     if (fails !== undefined) throw fails;
     taken.push(what);
@@ -35,6 +37,8 @@ beforeEach(() => {
   const deps = {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
+    links: { isUp: () => isUp },
+    pubsub: { events: { setting: { tell: take } } },
     raft: { step: take },
     backlogLimit: { admits: () => true },
     elections: { onPeerMessage: () => {}, onRaftMessage: () => true },
@@ -67,6 +71,12 @@ test("an exception while a message is handled is not mistaken for a malformed me
   fails = new RangeError("Array buffer allocation failed");
   expect(() => messages.onMessage(PEER, forward)).toThrow(fails);
   expect(warned).toBe(0);
+});
+
+test("a peer whose link is not up yet is told the setting of keyspace events before Raft can respond to it", () => {
+  isUp = false;
+  messages.onMessage(PEER, encodeRaft(GROUP, new Uint8Array([6])));
+  expect(taken).toEqual([[PEER], [GROUP, new Uint8Array([6])]]);
 });
 
 test("messages for an unknown group or for an earlier replica are dropped silently", () => {
