@@ -116,11 +116,12 @@ class Run extends Harness {
     "the Sentinel master loses its peers": () => this.#cutOffMaster(),
     "the setting is off": () => {
       const victim = this.leaderOf(SHARD, ELECTION);
-      const clients = this.#waitOn([victim]);
+      const [worker, subscriber] = this.#waitOn([victim]) as [ScriptedClient, ScriptedClient];
       this.isolate(victim);
-      clients.push(this.#send(victim, "get key"));
+      const reader = this.#send(victim, "get key");
       this.runFor(15_000);
-      check(KEEPS, clients, ({ isClosed }) => !isClosed);
+      check(KEEPS, [worker, reader], ({ isClosed }) => !isClosed);
+      check("a subscriber that may miss messages is closed", [subscriber], ({ isClosed }) => isClosed);
       this.waitUntil("the failure", () => probe(victim).includes("cut-off"), { invariant: PROBE, msMax: 0 });
     },
     "processes stall": () => {
