@@ -235,6 +235,18 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     expect(await valueOf("finished")).toBe(await valueOf("counter"));
   });
 
+  test("with a password and without certificates, a new pod joins only with a token", async (context) => {
+    const { expect } = context;
+    const site = await Site.create(context);
+    await site.must(manual("Installing").replace(" --set tls.existingSecret=db-tls", ""));
+    await site.must(`${UPGRADE} --set replicaCount=4`);
+    await site.until("k logs db-sherd-3", /SHERD_JOIN_TOKEN/);
+    expect((await statusOf(site)).nodes).toHaveLength(3);
+    await site.must(manual("Pods without certificates"));
+    await site.must(`k wait --for condition=Ready pod/db-sherd-3 --timeout 200s; ${SHERD} wait --ready`);
+    expect(await statusOf(site)).toMatchObject({ ok: true, nodes: Array(4).fill({ state: "ready" }) });
+  });
+
   test("the manual has no commands besides those that run above", ({ expect }) => {
     const counts = [...manualBlocks()].flatMap(([heading, { length }]) => (length > 0 ? [[heading, length]] : []));
     expect(Object.fromEntries(counts)).toEqual({
@@ -243,6 +255,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
       "Adding and removing pods": 2,
       "Growing the volumes": 1,
       "A lost volume": 1,
+      "Pods without certificates": 1,
       Restoring: 2,
       Upgrading: 1,
     });
