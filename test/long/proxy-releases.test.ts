@@ -122,12 +122,13 @@ test.for(WITH_PROXY)("from %s, no error occurs, and no write is lost or doubled"
 
   await awaitProgress();
   if (release === "0.8.0") expect(await laneCommands()).toEqual([0, 0]);
-  expect(await listedVersions()).toBeUndefined();
+  const reportsVersion = RELEASES.indexOf(release) >= RELEASES.indexOf("0.10.0");
+  if (!reportsVersion) expect(await listedVersions()).toBeUndefined();
   await replaceNodes((name) => upgraded.add(name));
   expect(await laneCommands()).not.toContain(0);
   await expect.poll(listedVersions).toEqual([
     { version: expect.any(String), proxies: 2 },
-    { version: null, proxies: 1 },
+    { version: reportsVersion ? release : null, proxies: 1 },
   ]);
   await replaceNodes((name) => upgraded.delete(name));
   await replaceNodes((name) => upgraded.add(name));
