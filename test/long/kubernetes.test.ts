@@ -6,7 +6,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, test } from "vitest";
+import { afterAll, beforeAll, describe, test, vi } from "vitest";
 import type { ClusterStatus } from "../../packages/server/src/status/status-summary.ts";
 import { LAB_MS_MAX, lab, labMissing, ROOT } from "../harness/kubernetes/lab.ts";
 import { manual, manualBlocks } from "../harness/kubernetes/manual.ts";
@@ -43,7 +43,9 @@ async function archived(site: Site): Promise<void> {
   await site.until(`${SHERD} status --json | '${process.execPath}' -p '${isPast}'`, /true/);
 }
 
-/** The tests mostly wait for Kubernetes, so they run at the same time. */
+// The tests mostly wait for Kubernetes, so they overlap. With more clusters at a time, two cores miss the probes.
+vi.setConfig({ maxConcurrency: 3 });
+
 describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_000 }, () => {
   beforeAll(async () => {
     if (!ownsLab) return;
@@ -119,7 +121,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
       // A change to a pod makes the kubelet refresh its volumes at once.
       await site.must("k annotate pod db-sherd-1 refresh=now");
       await site.crash("db-sherd-1");
-      await site.must(`h rollback db 3 --wait; ${SHERD} wait --ready`);
+      await site.must(`h rollback db 2 --wait; ${SHERD} wait --ready`);
     });
 
     const uninstall = "h uninstall db; k wait --for delete pod -l app.kubernetes.io/component=node --timeout 120s";
@@ -237,7 +239,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
 
   test("with a password and without certificates, a new pod joins only with a token", async (context) => {
     const { expect } = context;
-    const site = await Site.create(context);
+    const site = await Site.create(context, { insecure: true });
     await site.must(manual("Installing").replace(" --set tls.existingSecret=db-tls", ""));
     await site.must(`${UPGRADE} --set replicaCount=4`);
     await site.until("k logs db-sherd-3", /SHERD_JOIN_TOKEN/);
