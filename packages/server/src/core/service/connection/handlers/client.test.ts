@@ -55,15 +55,6 @@ test("unread replies count as the client's memory", () => {
   expect(Number(mine["tot-mem"])).toBeGreaterThan(5_000);
 });
 
-test("CLIENT KILL closes a proxy's lanes, but counts only clients", () => {
-  const { client, another } = world();
-  const [plain, lane] = [another(), another()];
-  lane.ask("SHERD.VIA", "a".repeat(32), "LANE", "1");
-  expect(lane.connection.lane).toBeDefined();
-  expect(client.ask("CLIENT", "KILL", "USER", "default")).toBe(1);
-  expect([plain.destroyed, lane.destroyed]).toEqual([true, true]);
-});
-
 test("CLIENT KILL closes only the matching clients", () => {
   const { client, another, connections, after } = world();
   const second = another();

@@ -126,8 +126,7 @@ export function kill(args: readonly Uint8Array[], client: Client | undefined, sh
     if (each === client) each.closeAfterReplies();
     else each.kill();
   }
-  // A lane is a proxy's own connection, which it shares between its clients.
-  return old ? OK : integer(chosen.filter(({ lane }) => lane === undefined).length);
+  return old ? OK : integer(chosen.length);
 }
 
 export function pause([time, mode, ...rest]: readonly Uint8Array[], shared: SharedState): Reply {
