@@ -49,14 +49,19 @@ test("a password that was set while a node was down is required there too, even 
   });
   expect(code).toBe(status.UNAVAILABLE);
 
+  // A node that is cut off may close a connection whose command it has refused, but it keeps a quiet one.
+  const quiet = await dial(cluster, "node-3");
+
   // Once it reaches the other nodes, it learns of the password.
   await Promise.all(["node-1", "node-2"].map((name) => cluster.start(name)));
   await eventually("node-3 to want the password", 60_000, async () => {
-    expect(await ask(unauthenticated, "GET", "a")).toBe("-NOAUTH Authentication required.");
+    expect(await ask(await dial(cluster, "node-3"), "GET", "a")).toBe("-NOAUTH Authentication required.");
     return true;
   });
-  expect(await ask(unauthenticated, "AUTH", "secret")).toBe('"OK"');
-  expect(await ask(unauthenticated, "GET", "a")).toBe("x");
+  expect(await ask(unauthenticated, "GET", "a").catch(String)).toMatch(/^-NOAUTH |SHERD_CLIENT_LOST/);
+  expect(await ask(quiet, "GET", "a")).toBe("-NOAUTH Authentication required.");
+  expect(await ask(quiet, "AUTH", "secret")).toBe('"OK"');
+  expect(await ask(quiet, "GET", "a")).toBe("x");
 });
 
 test("ioredis, node-redis and HTTP work with a user, and a user that is deleted is disconnected on all nodes", async () => {
