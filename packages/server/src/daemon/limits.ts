@@ -20,8 +20,8 @@ export const CLOSE_SLOW_MS = 1_000;
 export const SAME_SIGNAL_MS = 500;
 /** The time to wait for the diagnostic log to be written before the process exits. */
 export const LOG_DRAIN_MS_MAX = 1_000;
-/** The time to wait for the fatal log line when the disk hangs. The log file is probably on the same disk. */
-export const FATAL_LOG_MS_MAX = 500;
+/** The longest wait for the fatal log line when the disk hangs. It covers the start of a thread on a busy host. */
+export const FATAL_LOG_MS_MAX = 2_000;
 /** The time that an embedded node's thread may take to exit after a fatal error. Beyond it, the disk is hung. */
 export const THREAD_END_MS_MAX = 2_000;
 

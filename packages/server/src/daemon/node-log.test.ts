@@ -102,3 +102,17 @@ test("the log continues once its file can be written again", async () => {
   await expect.poll(logAndRead, { timeout: 10_000 }).toContain("again");
   await log.close();
 });
+
+test("when the disk hangs, the fatal line reaches the file although an earlier line is still being written", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "sherd-log-"));
+  const log = openNodeLog({ directory, name: "a", id, level: "info", echo: false, quiet: true });
+  onTestFinished(() => log.close().then(() => rmSync(directory, { recursive: true })));
+  const text = (): string => readFileSync(join(directory, "node.log"), "utf8");
+  log.logger.info("started");
+  await expect.poll(text).toContain("started");
+
+  log.logger.warn("a request has failed");
+  log.logFatal("stopped by an error", new SherdError("SHERD_DISK_HANGS", "A write hangs."), true);
+  // The process ends now, so the event loop does not run again.
+  expect(text()).toContain('"code":"SHERD_DISK_HANGS"');
+});

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type Logger, multistream, pino, type StreamEntry } from "pino";
 import { type GroupId, META_GROUP, type NodeId, SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
+import { appendInThread } from "./append-in-thread.ts";
 import { BackgroundWriter } from "./background-writer.ts";
 import { FATAL_LOG_MS_MAX, LOG_DRAIN_MS_MAX } from "./limits.ts";
 import { LogFile } from "./log-file.ts";
@@ -77,12 +78,8 @@ export function openNodeLog(options: {
       const isText = options.format !== "json" || !options.echo;
       const text = isText ? `${options.name}: ${message}: ${short} (details in ${path})` : line;
       if (options.quiet !== true) printFatal(text, stderr, diskHangs);
-      if (diskHangs) {
-        // Write through the thread pool, so that the hung disk blocks a pool thread instead of this one.
-        file.write(`${line}\n`);
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FATAL_LOG_MS_MAX);
-        return;
-      }
+      // `file` would queue the line behind a write in flight, whose end this process never sees.
+      if (diskHangs) return appendInThread(path, `${line}\n`, FATAL_LOG_MS_MAX);
       try {
         appendFileSync(path, `${line}\n`);
       } catch (cause) {
