@@ -1,8 +1,8 @@
 /** A proxy sends a slow write through further nodes. These duplicates must not make the coordinator slower still. */
 import { expect, test } from "vitest";
-import { slot } from "../../base/index.ts";
+import { slot, utf8Bytes } from "../../base/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
-import { DECIDE, encodeSessionNumber, Opcode, PREPARE } from "../../execution/state-machine/index.ts";
+import { DECIDE, encodeSessionNumber, Opcode, PREPARE, REFUSE } from "../../execution/state-machine/index.ts";
 import { parse, TestCluster } from "./testing/cluster.ts";
 
 function start() {
@@ -71,4 +71,17 @@ test("equal numbers in different sessions are different writes", () => {
   for (const { send } of writes) send(1);
   cluster.runUntilIdle();
   expect(writes.flatMap(({ counts }) => counts)).toEqual([1, 2]);
+});
+
+test("a node's copy of a transaction gets the refusal that was queued under its number", () => {
+  const cluster = new TestCluster(2);
+  const transaction = parse({ exec: ["a", "b"].map((key) => ["incr", key]) })!;
+  const refusal = { ...transaction, spec: REFUSE, args: ["OOM", "no room"].map((text) => utf8Bytes(text)) };
+  const session = Number(shown(cluster.own.apply(Opcode.sessionOpen, slot(0), [])));
+  const replies: string[] = [];
+  for (const copy of [refusal, transaction])
+    cluster.submit(copy, (reply) => replies.push(shown(reply)), { session, sequence: 1, ackedBelow: 1 });
+  cluster.runUntilIdle();
+  expect(replies).toEqual([expect.stringContaining("no room")]);
+  expect([cluster.coordinator.counts.requests, cluster.run(["incr", "a"])]).toEqual([1, "1"]);
 });

@@ -1,7 +1,8 @@
 import { type GroupId, hashSlotOf, type Slot } from "../../base/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { encodeSlotLoads, SLOT_LOAD, type SlotLoadReport } from "../../execution/state-machine/index.ts";
-import { CommandCounter, type PendingRequest } from "../replica/index.ts";
+import { CommandCounter } from "../replica/index.ts";
+import type { QueuedRequest } from "./request-queue.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
 /** The rates that are derived from the counts cover several seconds. */
@@ -34,9 +35,10 @@ export class LoadReporter {
     });
   }
 
-  count({ request, args }: PendingRequest, { reply, keyHits = 0, keyMisses = 0 }: RequestResult): void {
-    this.#counter.countRequest(request, args);
-    this.#counter.countReply(request, reply);
+  /** `queued.request` may be a later copy with another command, such as the write that an earlier refusal stands for. */
+  count(queued: QueuedRequest, { reply, keyHits = 0, keyMisses = 0 }: RequestResult): void {
+    this.#counter.countRequest(queued, queued.args);
+    this.#counter.countReply(queued, reply);
     const counts = this.#deps.statistics?.().keyspaceCounts;
     if (counts === undefined) return;
     counts.hits += keyHits;
