@@ -143,7 +143,7 @@ test.for(OF_OLDER_LEVELS)(
         output: expect.stringContaining("a snapshot of"),
       });
     }
-    if (release >= "0.4.0") await expectEqualReplicas(cluster);
+    if (levelOf(release) >= levelOf("0.4.0")) await expectEqualReplicas(cluster);
     else expect(await verify(cluster)).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
     // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
