@@ -22,7 +22,7 @@ interface MapQuery {
 /**
  * The newest `notify-keyspace-events` that this node knows, which may be newer than its cluster map. A node tells its peers
  * of a change before it sends them anything else, and CONFIG SET waits for a majority of each shard's replicas. A later write
- * needs one of those to commit, so whoever records its events has the new value by then.
+ * needs one of those to commit, so the node that records its events has the new value by then.
  */
 export class EventSetting {
   value = "";
