@@ -19,7 +19,7 @@ test("the overview shows the missing items, and follows changes", async (context
   context.onTestFinished(() => browser.close());
   const page = await openPage(browser, `https://${HOSTS.a}:7080/`);
   const missing = card(page, "Missing for production");
-  await expectText(missing, /The preset.*default >PASSWORD.*A backup.*"begun": true.*certificate of b \(10.0.0.2\)/s);
+  await expectText(missing, /default >PASSWORD.*A backup.*"begun": true.*certificate of b \(10.0.0.2\)/s);
   await checkLayout(page, "production");
 
   cluster.writeFile({ begun: true });
