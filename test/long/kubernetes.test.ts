@@ -133,7 +133,8 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     await site.verify(await site.password("db-password"));
   });
 
-  test("the password is rotated, and backups survive a total loss and are restored", async (context) => {
+  // This test starts a cluster four times, which takes more than its timeout if it shares two cores with the others.
+  test.sequential("the password is rotated, and backups survive a total loss and are restored", async (context) => {
     const { expect } = context;
     const site = await Site.create(context, { ...BACKUPS, tls: MUTUAL });
     await site.createClaims("backups", "archive");
