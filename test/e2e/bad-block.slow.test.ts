@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { RespConnection } from "@sherd/client";
+import { RespConnection, RespError } from "@sherd/client";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { eventually } from "../harness/wait.ts";
@@ -22,7 +22,7 @@ const call = (cluster: TestCluster, name: string, ...command: string[]): Promise
     const { host, respPort } = cluster.node(name);
     const connection = await RespConnection.open({ host, port: respPort });
     const reply = await connection.call(command).finally(() => connection.close());
-    return reply instanceof Error ? undefined : reply;
+    return reply instanceof RespError ? undefined : reply;
   });
 
 /** The first segment and the position of a node, as docs/formats/log.md describes them. */

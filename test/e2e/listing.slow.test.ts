@@ -1,4 +1,4 @@
-import { RespConnection } from "@sherd/client";
+import { RespConnection, RespError } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 
@@ -15,7 +15,7 @@ async function connect(host: string, port: number): Promise<RespConnection> {
 
 async function scanOnce(node: RespConnection, cursor: string): Promise<{ cursor: string; keys: string[] }> {
   const reply = await node.call(["SCAN", cursor, "MATCH", "{1}*", "COUNT", "200"]);
-  if (reply instanceof Error) throw reply;
+  if (reply instanceof RespError) throw new Error(reply.message);
   const [next, keys] = reply as [Uint8Array, Uint8Array[]];
   return { cursor: text(next), keys: keys.map(text) };
 }

@@ -11,13 +11,13 @@ export const HOSTS = { a: "10.0.0.1", b: "10.0.0.2" } as const;
 type Name = keyof typeof HOSTS;
 
 const SEND = `
-const { RespConnection } = await import("@sherd/client");
+const { RespConnection, RespError } = await import("@sherd/client");
 const [host, ca, password, ...command] = process.argv.slice(1);
 const tls = { ca: (await import("node:fs")).readFileSync(ca) };
 const connection = await RespConnection.open({ host, port: 6379, tls, ...(password && { password }) });
 const reply = await connection.call(command);
 connection.destroy();
-if (reply instanceof Error) throw reply;`;
+if (reply instanceof RespError) throw new Error(reply.message);`;
 
 /** Two nodes on the default ports, without the preset. */
 export class ExposedCluster {

@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
-import { RespConnection } from "@sherd/client";
+import { RespConnection, RespError } from "@sherd/client";
 import { freePorts, SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
@@ -41,7 +41,7 @@ onLinux("idle connections on all ports leave descriptors for the store", async (
     const reply = await client.call(line.split(" "));
     return reply instanceof Uint8Array
       ? Buffer.from(reply).toString()
-      : reply instanceof Error
+      : reply instanceof RespError
         ? reply.message
         : JSON.stringify(reply);
   };
