@@ -145,13 +145,11 @@ async function expectSame(ours: Asker, theirs: Asker, steps: readonly Command[][
   }
 }
 
-async function expectAtomicOnRequest(cluster: TestCluster, ours: Asker, tags: readonly string[]): Promise<void> {
+async function expectAtomicByDefault(cluster: TestCluster, ours: Asker, tags: readonly string[]): Promise<void> {
   const setting = "atomic-multi-key-commands";
   const mset = ["mset", ...tags.flatMap((tag) => [tag, "x"])];
-  expect(await ours.ask(["config", "get", setting])).toBe(`["${setting}" "no"]`);
-  expect(await ours.ask(mset)).toBe("OK");
+  await expect.poll(() => ours.ask(["config", "get", setting]), { timeout: 30_000 }).toBe(`["${setting}" "yes"]`);
   expect(await coordinated(cluster)).toBe(0);
-  expect(await ours.ask(["config", "set", setting, "yes"])).toBe("OK");
   expect(await ours.ask(mset)).toBe("OK");
   await expect.poll(() => coordinated(cluster), { timeout: 30_000 }).toBe(1);
 }
@@ -187,7 +185,7 @@ test("an upgraded cluster gives Redis' replies over several shards", { timeout: 
   await expectEqualReplicas(cluster);
   const ours = await Asker.connect({ host, port });
   onTestFinished(() => ours.close());
-  await expectAtomicOnRequest(cluster, ours, tags);
+  await expectAtomicByDefault(cluster, ours, tags);
 
   const steps = fc.sample(fc.array(commandsOn(keys), { minLength: 1, maxLength: 3 }), STEPS);
   for (let at = 0; at < STEPS; at += STEPS_PER_PIPELINE) {
