@@ -65,7 +65,7 @@ export class ClusterSnapshotTaker {
     const { deps, shards } = this.#services;
     yield* shards.refresh();
     const groups = shards.all;
-    if (shards.table.hasGaps || groups.some((group) => shards.isDown(group))) return UNAVAILABLE;
+    if (shards.table.hasGaps || groups.some((group) => shards.isDown(group))) return shards.anyDownError ?? UNAVAILABLE;
     const id = this.#services.nextId();
     const startedMs = deps.clock.timeMs();
     const args = [SNAPSHOT_STEP_CODEC.encode({ action: SnapshotAction.take, id })];
@@ -94,7 +94,7 @@ export class ClusterSnapshotTaker {
       complete: (): void => {},
     };
     for (const group of groups) this.#services.deps.requests().route(group, request, args);
-    return UNAVAILABLE;
+    return this.#services.shards.anyDownError ?? UNAVAILABLE;
   }
 }
 

@@ -3,7 +3,16 @@ import { expect, test } from "vitest";
 import { latin1Bytes, slot } from "../../base/index.ts";
 import { CONFLICT, err, LOG_TIME_AHEAD, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
-import { DECIDE, encodeSessionNumber, FINISH, Opcode, PREPARE } from "../../execution/state-machine/index.ts";
+import {
+  DECIDE,
+  encodeSessionNumber,
+  FINISH,
+  KEY_VIEW,
+  Opcode,
+  PREPARE,
+  SNAPSHOT_OPEN,
+  VIEW_REQUEST_CODEC,
+} from "../../execution/state-machine/index.ts";
 import { type Job, type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 
 // With five shards, the keys a, b and c lie in three different ones.
@@ -129,10 +138,17 @@ test("requests that need a shard that is down fail, and the others go on", () =>
   expect(cluster.run("mget a b c")).toBe('["2" "2" (nil)]');
 });
 
-test("a request names the clocks if a shard refuses the coordinator while its time is set back", () => {
+const ALL_KEYS = { action: "open", database: 0, slots: { from: 0, to: 16_383 }, pattern: latin1Bytes("*") } as const;
+
+test.each([
+  ["a write", parse("mset a 1 c 1".split(" ")) as Parsed],
+  ["a snapshot", { spec: SNAPSHOT_OPEN, slot: slot(0), args: [latin1Bytes("token")] }],
+  ["KEYS", { spec: KEY_VIEW, slot: slot(0), args: [VIEW_REQUEST_CODEC.encode(ALL_KEYS)] }],
+])("%s names the clocks if a shard refuses the coordinator while its time is set back", (_, request) => {
   const cluster = new TestCluster(5);
   const { group } = shardOf(cluster, "c");
-  const result = start(cluster, "mset a 1 c 1");
+  const result: { reply?: string } = {};
+  cluster.submit(request, (reply) => (result.reply = shown(reply)));
   while (result.reply === undefined) {
     cluster.work();
     const message = cluster.messages[0];

@@ -55,7 +55,8 @@ export class KeyViewOpener {
       const requests = this.#waiting.slice(0, BATCH_VIEWS_MAX);
       const replies = yield* this.#services.mutex.run(this.#open(requests));
       this.#waiting.splice(0, requests.length);
-      for (const [at, { request }] of requests.entries()) request.complete(replies?.[at] ?? UNAVAILABLE);
+      for (const [at, { request }] of requests.entries())
+        request.complete(replies?.[at] ?? this.#services.shards.anyDownError ?? UNAVAILABLE);
     }
   }
 

@@ -266,6 +266,11 @@ export class Participants implements Shards {
     return stoppedShards?.get(group) ?? this.#byGroup.get(group)?.clockError;
   }
 
+  /** The error for a request that needs every shard, if one of them is down for a known cause. */
+  get anyDownError(): ErrorReply | undefined {
+    return this.all.flatMap((group) => (this.isDown(group) ? (this.downErrorOf(group) ?? []) : []))[0];
+  }
+
   /** A request fails if it needs a slot without a known owner, so the seeds do not matter then. */
   seedsOf(slot: Slot): readonly [number, number] {
     return this.table.claimOf(slot)?.seeds ?? [0, 0];
