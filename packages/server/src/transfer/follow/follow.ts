@@ -299,6 +299,7 @@ function followerOf(
     follower: new Follower(key, spool, {
       name,
       scope,
+      origin: "stream",
       skipsUnsupported,
       skipsSlotMoves: masters === undefined,
       notify,

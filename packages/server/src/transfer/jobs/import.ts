@@ -47,6 +47,7 @@ async function importRedis(input: rdb.RedisInput, job: ImportJob): Promise<Impor
   const checksCode = job.store.topology.kind === "sherd";
   const options = {
     name: input.name,
+    origin: input.lastFileOffset === undefined ? ("file" as const) : ("directory" as const),
     checksCode,
     scope: { only: undefined },
     skipsUnsupported: job.skipsUnsupported,

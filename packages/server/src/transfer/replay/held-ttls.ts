@@ -44,28 +44,39 @@ export class TtlHolder {
   };
 
   /**
-   * Makes the conditions GT and LT of HPEXPIREAT compare real times. A held time is later than a distant one that is
+   * Makes the conditions GT and LT of PEXPIREAT and HPEXPIREAT compare real times. A held time is later than a distant one that is
    * not held, so the target would compare them wrongly. Other commands are returned unchanged.
    */
-  withRealConditions(command: Command): Command {
-    if (this.held === "suspended" || command[0] !== "hpexpireat") return command;
-    const fieldsAt = command.findIndex((word, at) => at > 2 && textOf(word).toLowerCase() === "fields");
-    const conditions = command.slice(3, fieldsAt).map(textOf).join(" ").toLowerCase();
+  withRealConditions(command: Command, mustBeValid: (command: Command) => unknown): Command {
+    const isOfKey = command[0] === "pexpireat";
+    if (this.held === "suspended" || !(isOfKey || command[0] === "hpexpireat")) return command;
+    const end = isOfKey
+      ? command.length
+      : command.findIndex((word, at) => at > 2 && textOf(word).toLowerCase() === "fields");
+    const conditions = command.slice(3, end).map(textOf).join(" ").toLowerCase();
     if (!/gt|lt/.test(conditions)) return command;
-    return ["eval", EXPIRE_FIELDS_IF, "1", ...command.slice(1, 3), conditions, ...command.slice(fieldsAt + 2)];
+    // The script would hide an invalid option.
+    mustBeValid(command);
+    const script = isOfKey ? EXPIRE_KEY_IF : EXPIRE_FIELDS_IF;
+    return ["eval", script, "1", ...command.slice(1, 3), conditions, ...command.slice(end + 2)];
   }
 }
 
 /** These Lua expressions are about the variable `ms`. */
 export const HELD_IN_LUA: string = `ms >= ${HOLD_MS} and ms < ${HOLD_MS + HELD_RANGE_MS}`;
 export const RELEASED_IN_LUA: string = `string.format('%.0f', ms - ${HOLD_MS})`;
-/** ARGV: the new time, the conditions, and the fields. A field without a TTL counts as expiring last. */
-const EXPIRE_FIELDS_IF = `local function real(ms) if ${HELD_IN_LUA} then return ms - ${HOLD_MS} end return ms end
-local new = real(tonumber(ARGV[1]))
-for at = 3, #ARGV do
-  local old = real(redis.call('hpexpiretime', KEYS[1], 'fields', 1, ARGV[at])[1])
+/** ARGV: the new time, the conditions, and any fields. A key or field without a TTL counts as expiring last. */
+const HOLDS_IN_LUA = `local function real(ms) if ${HELD_IN_LUA} then return ms - ${HOLD_MS} end return ms end
+local function holds(stored)
+  local old, new = real(stored), real(tonumber(ARGV[1]))
   if old == -1 and not ARGV[2]:find('xx') then old = math.huge end
-  if old >= 0 and (ARGV[2]:find('gt') and new > old or ARGV[2]:find('lt') and new < old) then
+  return old >= 0 and (ARGV[2]:find('gt') and new > old or ARGV[2]:find('lt') and new < old)
+end`;
+const EXPIRE_KEY_IF = `${HOLDS_IN_LUA}
+if holds(redis.call('pexpiretime', KEYS[1])) then redis.call('pexpireat', KEYS[1], ARGV[1]) end`;
+const EXPIRE_FIELDS_IF = `${HOLDS_IN_LUA}
+for at = 3, #ARGV do
+  if holds(redis.call('hpexpiretime', KEYS[1], 'fields', 1, ARGV[at])[1]) then
     redis.call('hpexpireat', KEYS[1], ARGV[1], 'fields', 1, ARGV[at])
   end
 end`;

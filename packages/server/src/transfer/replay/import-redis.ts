@@ -93,11 +93,11 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
 
 async function surveyCommands(
   stream: ByteStream,
-  { scope, checksCode }: ReplayOptions,
+  { scope, checksCode, origin }: ReplayOptions,
   jsonDialect: JsonDialect | undefined,
 ) {
   const parser = new CommandParser(0);
-  const translator = new Translator(scope, new TtlHolder("suspended"), 0, "redis", jsonDialect);
+  const translator = new Translator(scope, new TtlHolder("suspended"), 0, "redis", jsonDialect, origin);
   const unsupported = new LeftOut();
   const code = checksCode === true ? new CodeCheck() : undefined;
   let [commands, commandBytes, bytes, transactionStart] = [0, 0, 0, 0];

@@ -8,8 +8,10 @@ import {
   dropIndex,
   hasField,
   type IndexArgs,
+  indexBehind,
   isUnknownIndex,
   ONLY_DATABASE_0,
+  textOf,
   updateAlias,
   whyIndexRefused,
 } from "../data/index.ts";
@@ -21,7 +23,7 @@ type Words = readonly Uint8Array[];
 export type IndexChange = { readonly kind: "index"; readonly name: Uint8Array } & (
   | { readonly verb: "create"; readonly definition: IndexArgs }
   | { readonly verb: "alter"; readonly fields: Words }
-  | { readonly verb: "alias"; readonly index: Uint8Array }
+  | { readonly verb: "alias"; readonly index: Uint8Array; readonly isNew: boolean }
   | { readonly verb: "drop" | "unalias" }
 );
 
@@ -32,6 +34,8 @@ export type IndexAction =
 
 /** Masters log the variants that do not fail when they are repeated. Those of a cluster may begin with an underscore. */
 const INDEX_COMMAND = /^_?ft\._?(create|dropindex|drop|alter|aliasadd|aliasupdate|aliasdel)(?:ifnx|ifx)?$/;
+
+const DROP_OPTIONS: ReadonlySet<string> = new Set(["dd", "keepdocs", "_forcekeepdocs", ""]);
 
 export const isIndexCommand = (name: string): boolean => INDEX_COMMAND.test(name);
 
@@ -49,6 +53,8 @@ export function indexActionOf(
   if (name === undefined) return malformed;
   if (verb === "drop" || verb === "dropindex") {
     const options = rest.map(keyword);
+    if (options.some((option) => !DROP_OPTIONS.has(option)))
+      return unsupported(`${command.toUpperCase()} has an unknown option`);
     const keepsDocuments =
       options.some((option) => option.endsWith("keepdocs")) || (verb === "dropindex" && !options.includes("dd"));
     // The target's index may be missing or newer, so it cannot tell which keys the source has deleted.
@@ -57,8 +63,11 @@ export function indexActionOf(
   }
   if (!isInDatabase0) return unsupported(ONLY_DATABASE_0);
   if (verb === "alter") return alterationOf(name, rest);
-  if (verb === "aliasdel") return { kind: "index", verb: "unalias", name };
-  if (verb !== "create") return index === undefined ? malformed : { kind: "index", verb: "alias", name, index };
+  if (verb === "aliasdel") return index === undefined ? { kind: "index", verb: "unalias", name } : malformed;
+  if (verb !== "create")
+    return index === undefined || rest.length > 1
+      ? malformed
+      : { kind: "index", verb: "alias", name, index, isNew: verb === "aliasadd" };
   const reason = whyIndexRefused([name, ...rest]);
   return reason === undefined ? { kind: "index", verb, name, definition: [name, ...rest] } : unsupported(reason);
 }
@@ -74,12 +83,15 @@ function alterationOf(name: Uint8Array, [schema, add, ...fields]: Words): IndexA
     : { kind: "unsupported", reason, outdates: name };
 }
 
-/** An index that the target lacks has been reported as left out, or the source has dropped it later. */
-export async function changeIndex(ask: Ask, change: IndexChange): Promise<RespError | undefined> {
+/**
+ * An index that the target lacks has been reported as left out, or the source has dropped it later. Without `replaces`,
+ * a new index or alias is refused if another one has its name.
+ */
+export async function changeIndex(ask: Ask, change: IndexChange, replaces: boolean): Promise<RespError | undefined> {
   const { name } = change;
   switch (change.verb) {
     case "create": {
-      const result = await createIndex(ask, change.definition, true);
+      const result = await createIndex(ask, change.definition, replaces);
       if (result.kind === "differs") return new RespError("the target shows another schema for the index");
       return result.kind === "same" ? undefined : result.error;
     }
@@ -88,6 +100,9 @@ export async function changeIndex(ask: Ask, change: IndexChange): Promise<RespEr
       return reply instanceof RespError && !hasField(reply) && !isUnknownIndex(reply) ? reply : undefined;
     }
     case "alias": {
+      const owner = change.isNew && !replaces ? await indexBehind(ask, name) : undefined;
+      if (owner?.kind === "found" && owner.value !== textOf(change.index))
+        return new RespError("the alias belongs to another index");
       const refusal = await updateAlias(ask, name, change.index);
       // The alias must not stay with its old index.
       return refusal !== undefined && isUnknownIndex(refusal) ? deleteAlias(ask, name) : refusal;

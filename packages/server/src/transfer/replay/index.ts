@@ -5,6 +5,7 @@
  * Invariants
  * - Each command takes effect exactly once, however often the process or the target is interrupted, because the target
  *   stores the position in the same transaction as the data (`fenced-key.ts`).
+ * - The target evaluates the conditions of a file's commands, and an unknown option is refused (`rewrite.ts`).
  * - No key expires at the target before the end (`target-expiry.ts`).
  * - A command that the target cannot run stops the work or is counted. The exception is a command that fails inside a
  *   transaction whose reply is lost. The replayer then warns that it cannot tell, unless it was killed itself.

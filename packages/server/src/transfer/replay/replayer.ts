@@ -3,7 +3,17 @@ import { SherdError } from "../../core/base/index.ts";
 import type { RdbTarget } from "../../core/rdb/index.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { countOf } from "../../terminal/output.ts";
-import { type Ask, describeIndexRefusal, firstError, INDEXES_BUILDING, listOf, type Store } from "../data/index.ts";
+import {
+  type Ask,
+  type Command,
+  describeIndexRefusal,
+  firstError,
+  INDEXES_BUILDING,
+  listOf,
+  readFunctions,
+  type Store,
+  textOf,
+} from "../data/index.ts";
 import { CommandParser, InvalidCommand, type LoggedCommand } from "../rdb/index.ts";
 import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { editCostsOf } from "./edit-costs.ts";
@@ -11,10 +21,11 @@ import { TtlHolder } from "./held-ttls.ts";
 import { changeIndex, type IndexChange } from "./index-commands.ts";
 import { allowsJsonScripts, documentOfScript, WITHOUT_JSON_SCRIPTS } from "./json-dialect.ts";
 import { COPY_AGAIN } from "./last-resorts.ts";
-import { keyword } from "./rewrite.ts";
+import { keyword, type LogOrigin } from "./rewrite.ts";
 import { deleteKeys, type Scope } from "./scope.ts";
 import { SlotsMove } from "./slot-moves.ts";
 import { type Action, Translator } from "./translator.ts";
+import { librariesIn } from "./validate.ts";
 
 /** A transaction of the source that is larger than this is applied in parts. */
 const TRANSACTION_BYTES_MAX = 32 * 1024 * 1024;
@@ -31,6 +42,8 @@ export interface ReplayOptions {
   /** The name of the source, for messages. */
   readonly name: string;
   readonly scope: Scope;
+  /** The default is `file`, about whose commands nothing is assumed. */
+  readonly origin?: LogOrigin;
   /** What the target cannot take is left out, instead of stopping the work. */
   readonly skipsUnsupported: boolean;
   /** The source is lost, so the copy cannot start over. The commands of a move of slots are left out instead of stopping it. */
@@ -111,7 +124,14 @@ export class Replayer {
     this.#options = options;
     this.#holder = new TtlHolder(held);
     this.#parser = new CommandParser(offset);
-    this.#translator = new Translator(options.scope, this.#holder, database, encodingsOf(key.store), jsonDialect);
+    this.#translator = new Translator(
+      options.scope,
+      this.#holder,
+      database,
+      encodingsOf(key.store),
+      jsonDialect,
+      options.origin,
+    );
     this.#omissions = omissions;
   }
 
@@ -215,7 +235,15 @@ export class Replayer {
     const reply = await store.call(Buffer.alloc(0), action.command);
     const isRepeatedDelete =
       keyword(step.words[1]) === "delete" && reply instanceof RespError && /not found/i.test(reply.message);
-    if (reply instanceof RespError && !isRepeatedDelete) this.#refuse(step, reply.message);
+    if (!(reply instanceof RespError) || isRepeatedDelete) return;
+    const isRepeatedLoad = /already exists/i.test(reply.message) && (await this.#hasLibrariesOf(action.command));
+    if (!isRepeatedLoad) this.#refuse(step, reply.message);
+  }
+
+  async #hasLibrariesOf(command: Command): Promise<boolean> {
+    const stored = new Set((await readFunctions(this.#key.store)).texts.map(textOf));
+    const codes = librariesIn(command);
+    return typeof codes !== "string" && codes.every((code) => stored.has(textOf(code)));
   }
 
   /** The index would lack fields, so it is dropped if the replay goes on. */
@@ -226,7 +254,7 @@ export class Replayer {
   }
 
   async #changeIndex(step: Step, change: IndexChange): Promise<void> {
-    const refusal = await changeIndex(this.#ask, change);
+    const refusal = await changeIndex(this.#ask, change, this.#options.origin === "stream");
     if (refusal !== undefined && change.verb === "alter")
       return this.#refuseAlteration(step, change.name, refusal.message);
     if (refusal !== undefined) return this.#refuse(step, describeIndexRefusal(refusal));

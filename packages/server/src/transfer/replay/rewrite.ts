@@ -1,4 +1,4 @@
-import { arityFits, commandByName, shardCommandOf } from "../../core/execution/commands/index.ts";
+import { arityFits, commandByName, parseInt64, shardCommandOf } from "../../core/execution/commands/index.ts";
 import {
   decodeValue,
   encodeValue,
@@ -14,13 +14,25 @@ import { ValueCollector } from "../rdb/index.ts";
 import type { Held, TtlHolder } from "./held-ttls.ts";
 
 /*
- * A server logs the commands that have had an effect (but see `isIgnoredRepetition`), mostly in a deterministic form. So
- * they need few changes for the target. The main ones are to make expiry times absolute, to hold them if necessary (see
- * `held-ttls.ts`), and to drop the options that a server accepts only from its master.
+ * A command reaches the target as it is, except that its expiry times become absolute, and are held if necessary (see
+ * `held-ttls.ts`). A word is dropped only if a list in this file names it. Every other word stays, so that `mustBeValid`
+ * or the target refuses an option that it does not know.
  */
 
 type Words = readonly Uint8Array[];
-type Hold = TtlHolder["hold"];
+
+/**
+ * - `stream`: a replication stream. It has only commands that have had an effect (but see `isIgnoredRepetition`).
+ * - `directory`: an append-only directory, which a server has assembled. Its base may be any command file.
+ * - `file`: a single file, which anybody may have written.
+ */
+export type LogOrigin = "stream" | "directory" | "file";
+
+interface Context {
+  readonly hold: TtlHolder["hold"];
+  readonly target: RdbTarget;
+  readonly origin: LogOrigin;
+}
 
 /** Thrown for a command that the target cannot run. The message is the reason. */
 export class Unsupported extends Error {}
@@ -35,67 +47,102 @@ const TIME_FORMS: ReadonlyMap<string, readonly [unitMs: number, isRelative: bool
   ["pxat", [1, false]],
 ]);
 
-function heldTime(form: string, time: Uint8Array | undefined, of: keyof Held, hold: Hold): string {
+/** The lowest time that a command accepts. EXPIRE and its relatives accept any. */
+const [POSITIVE, NOT_NEGATIVE, ANY_TIME] = [1n, 0n, -(2n ** 63n)];
+
+function heldTime(form: string, time: Uint8Array | undefined, min: bigint, of: keyof Held, { hold }: Context): string {
   const [unitMs, isRelative] = TIME_FORMS.get(form) as readonly [number, boolean];
-  const ms = Number(textOf(time)) * unitMs + (isRelative ? Date.now() : 0);
-  if (!Number.isInteger(ms)) throw new Unsupported("an expiry time is not a number");
-  return String(hold(toExpiryMs(ms), of));
+  const value = time && parseInt64(time);
+  if (value === undefined) throw new Unsupported("an expiry time is not an integer");
+  const ms = value * BigInt(unitMs) + BigInt(isRelative ? Date.now() : 0);
+  if (value < min || BigInt.asIntN(64, ms) !== ms) throw new Unsupported("an expiry time is out of range");
+  return String(hold(toExpiryMs(Number(ms)), of));
 }
 
-/** The options about TTLs among these. Conditions are dropped, because the source has found them true. */
-function ttlOptions(options: Words, of: keyof Held, hold: Hold): Word[] {
-  for (let at = 0; at < options.length; at += 1) {
+/** These conditions are followed by a value. */
+const COMPARISONS: ReadonlySet<string> = new Set(["ifeq", "ifne", "ifdeq", "ifdne"]);
+/** They are dropped from a stream, whose source has found them true, so that the target need not know them. */
+const CONDITIONS: ReadonlySet<string> = new Set(["nx", "xx", "gt", "lt", "fnx", "fxx", "get", ...COMPARISONS]);
+
+const isKept = (option: Uint8Array | undefined, { origin }: Context): boolean =>
+  origin !== "stream" || !CONDITIONS.has(keyword(option));
+
+/** Translates the options of a command such as SET. */
+function timedOptions(options: Words, of: keyof Held, context: Context): Word[] {
+  const result: Word[] = [];
+  let form: string | undefined;
+  for (let at = 0; at < options.length; ) {
     const name = keyword(options[at]);
-    if (name === "keepttl") return [name];
-    if (TIME_FORMS.has(name)) return ["pxat", heldTime(name, options[at + 1], of, hold)];
-    // IFEQ and its relatives are followed by a value.
-    if (name.startsWith("if")) at += 1;
+    const end = at + (TIME_FORMS.has(name) || COMPARISONS.has(name) ? 2 : 1);
+    if (TIME_FORMS.has(name)) {
+      if (name !== (form ??= name)) throw new Unsupported("a command has two kinds of expiry time");
+      result.push("pxat", heldTime(name, options[at + 1], of === "key" ? POSITIVE : NOT_NEGATIVE, of, context));
+    } else if (isKept(options[at], context)) result.push(...options.slice(at, end));
+    at = end;
   }
-  return [];
+  return result;
 }
 
-type Rewrite = (words: Words, hold: Hold, target: RdbTarget) => Command | Promise<Command>;
+type Rewrite = (words: Words, context: Context) => Command | Promise<Command>;
 const part = (words: Words, at: number): Uint8Array => words[at] ?? new Uint8Array(0);
+
+const withOptionsAt = (at: number, words: Words, context: Context): Command =>
+  at >= words.length ? words : [...words.slice(0, at), ...timedOptions(words.slice(at), "key", context)];
 
 const expire =
   (form: string): Rewrite =>
-  (words, hold) => ["pexpireat", part(words, 1), heldTime(form, words[2], "key", hold)];
-/** These keep their conditions, which may have been true for only some fields. */
+  (words, context) => [
+    "pexpireat",
+    part(words, 1),
+    heldTime(form, words[2], ANY_TIME, "key", context),
+    ...words.slice(3).filter((option) => isKept(option, context)),
+  ];
+/** These keep their conditions even in a stream, because those may have been true for only some fields. */
 const expireFields =
   (form: string): Rewrite =>
-  (words, hold) => {
+  (words, context) => {
     const { options, fields } = aroundFields(words.slice(3), 1);
-    return ["hpexpireat", part(words, 1), heldTime(form, words[2], "field", hold), ...options, ...fields];
+    const time = heldTime(form, words[2], NOT_NEGATIVE, "field", context);
+    return ["hpexpireat", part(words, 1), time, ...options, ...fields];
   };
 const setExpiring =
   (form: string): Rewrite =>
-  (words, hold) => ["set", part(words, 1), part(words, 3), "pxat", heldTime(form, words[2], "key", hold)];
+  (words, context) => [
+    "set",
+    part(words, 1),
+    part(words, 3),
+    "pxat",
+    heldTime(form, words[2], POSITIVE, "key", context),
+  ];
 
 /** Separates `FIELDS count ...` from the options, which Redis 8 also accepts and logs after the fields. */
 function aroundFields(args: Words, wordsPerField: number): { readonly options: Words; readonly fields: Words } {
   const from = args.findIndex((word) => keyword(word) === "fields");
   const to = from + 2 + wordsPerField * Number(textOf(args[from + 1]));
-  if (from < 0 || !Number.isInteger(to)) throw new Unsupported("the list of fields is invalid");
+  if (from < 0 || !Number.isInteger(to) || to <= from + 2) throw new Unsupported("the list of fields is invalid");
   return { options: [...args.slice(0, from), ...args.slice(to)], fields: args.slice(from, to) };
 }
 
-function setFields(words: Words, hold: Hold): Command {
-  const { options, fields } = aroundFields(words.slice(2), 2);
-  return [...words.slice(0, 2), ...ttlOptions(options, "field", hold), ...fields];
+const withFieldOptions =
+  (wordsPerField: number): Rewrite =>
+  (words, context) => {
+    const { options, fields } = aroundFields(words.slice(2), wordsPerField);
+    return [...words.slice(0, 2), ...timedOptions(options, "field", context), ...fields];
+  };
+
+function setMany(words: Words, context: Context): Command {
+  const count = parseInt64(part(words, 1)) ?? 0n;
+  return count > 0n ? withOptionsAt(2 + 2 * Number(count), words, context) : words;
 }
 
-function setMany(words: Words, hold: Hold): Command {
-  const end = 2 + 2 * Number(textOf(words[1]));
-  return [...words.slice(0, end), ...ttlOptions(words.slice(end), "key", hold)];
-}
-
-/** The options of XADD and XTRIM that are dropped, with their numbers of words. */
-const DROPPED_STREAM_OPTIONS: ReadonlyMap<string, number> = new Map([
+/** The options of XADD and XTRIM that have values, except the thresholds, with their numbers of words. */
+const STREAM_OPTION_WORDS: ReadonlyMap<string, number> = new Map([
   ["limit", 2],
   ["idmpauto", 2],
   ["idmp", 3],
-  ["keepref", 1],
 ]);
+/** sherd has no idempotent producers. KEEPREF is the default, which older targets do not know by name. */
+const DROPPED_STREAM_OPTIONS: ReadonlySet<string> = new Set(["idmpauto", "idmp", "keepref"]);
 
 /** Splits the words after the key of XADD or XTRIM into the options, and the rest, which begins with the id of XADD. */
 function streamOptions(words: Words): { readonly options: readonly Words[]; readonly rest: Words } {
@@ -103,17 +150,22 @@ function streamOptions(words: Words): { readonly options: readonly Words[]; read
   let at = 2;
   for (let name = keyword(words[at]); at < words.length && !/^[\d*]/.test(name); name = keyword(words[at])) {
     const isTrim = name === "maxlen" || name === "minid";
-    const count = DROPPED_STREAM_OPTIONS.get(name) ?? (isTrim ? (/^[=~]$/.test(keyword(words[at + 1])) ? 3 : 2) : 1);
+    const count = STREAM_OPTION_WORDS.get(name) ?? (isTrim ? (/^[=~]$/.test(keyword(words[at + 1])) ? 3 : 2) : 1);
     options.push(words.slice(at, at + count));
     at += count;
   }
   return { options, rest: words.slice(at) };
 }
 
-/** The source makes an approximate trim exact, but leaves its LIMIT in the command. */
+/** A server makes an approximate trim exact with `=`, but leaves its LIMIT in the command, and ignores that in a log. */
 function trimStream(words: Words): Command {
   const { options, rest } = streamOptions(words);
-  const kept = options.filter(([name]) => !DROPPED_STREAM_OPTIONS.has(keyword(name)));
+  const isMadeExact = options.some(([name, sign]) => /^(maxlen|minid)$/.test(keyword(name)) && keyword(sign) === "=");
+  const kept = options.filter(([name, value]) =>
+    keyword(name) === "limit"
+      ? !(isMadeExact && /^\d+$/.test(keyword(value)))
+      : !DROPPED_STREAM_OPTIONS.has(keyword(name)),
+  );
   return words.slice(0, 2).concat(...kept, rest);
 }
 
@@ -127,7 +179,8 @@ export function isIgnoredRepetition(words: Words): boolean {
 }
 
 /** The payload is encoded again, because it may have field TTLs, or an encoding that the target does not know. */
-async function restore(words: Words, hold: Hold, target: RdbTarget): Promise<Command> {
+async function restore(words: Words, context: Context): Promise<Command> {
+  const { hold, target, origin } = context;
   const payload = openPayload(part(words, 3), true);
   if (payload === undefined) throw new Unsupported("RESTORE has a payload of an unknown version");
   let collector: ValueCollector | undefined;
@@ -143,16 +196,15 @@ async function restore(words: Words, hold: Hold, target: RdbTarget): Promise<Com
   }
   const encoded = encodeValue(sourceOf(value, Date.now()), target);
   disposeValue(value);
-  const form = words.slice(4).some((word) => keyword(word) === "absttl") ? "pxat" : "px";
-  const time = textOf(words[2]) === "0" ? "0" : heldTime(form, words[2], "key", hold);
-  return ["restore", part(words, 1), time, encoded, "replace", "absttl"];
+  const options = words.slice(4).filter((word) => keyword(word) !== "absttl");
+  const form = options.length < words.length - 4 ? "pxat" : "px";
+  const time = textOf(words[2]) === "0" ? "0" : heldTime(form, words[2], POSITIVE, "key", context);
+  return ["restore", part(words, 1), time, encoded, "absttl", ...(origin === "stream" ? ["replace"] : []), ...options];
 }
 
 const REWRITES: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
-  [
-    "set",
-    (words, hold) => (words.length === 3 ? words : [...words.slice(0, 3), ...ttlOptions(words.slice(3), "key", hold)]),
-  ],
+  ["set", (words, context) => withOptionsAt(3, words, context)],
+  ["getex", (words, context) => withOptionsAt(2, words, context)],
   ["setex", setExpiring("ex")],
   ["psetex", setExpiring("px")],
   ["msetex", setMany],
@@ -164,7 +216,8 @@ const REWRITES: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
   ["hpexpire", expireFields("px")],
   ["hexpireat", expireFields("exat")],
   ["hpexpireat", expireFields("pxat")],
-  ["hsetex", setFields],
+  ["hsetex", withFieldOptions(2)],
+  ["hgetex", withFieldOptions(1)],
   ["xadd", trimStream],
   ["xtrim", trimStream],
   ["restore", restore],
@@ -172,11 +225,11 @@ const REWRITES: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
 ]);
 
 /** Returns the command for the target. `name` is its first word in lower case. Throws Unsupported. */
-export function rewrite(name: string, words: Words, hold: Hold, target: RdbTarget): Command | Promise<Command> {
+export function rewrite(name: string, words: Words, context: Context): Command | Promise<Command> {
   const named = commandByName(part(words, 0));
   const spec = named && shardCommandOf(named, words.slice(1, 2));
   if (spec === undefined || spec.opcode === 0) throw new Unsupported(`sherd has no command ${name.toUpperCase()}`);
   if (!arityFits(spec, words.length - 1))
     throw new Unsupported(`${name.toUpperCase()} has a wrong number of arguments`);
-  return REWRITES.get(name)?.(words, hold, target) ?? words;
+  return REWRITES.get(name)?.(words, context) ?? words;
 }

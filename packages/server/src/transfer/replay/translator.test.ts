@@ -7,14 +7,19 @@ import { withTrailer } from "../../core/rdb/testing/payloads.ts";
 import { bytesOf, textOf } from "../data/store/replies.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import { releasedTime, TtlHolder } from "./held-ttls.ts";
+import type { LogOrigin } from "./rewrite.ts";
 import type { Scope } from "./scope.ts";
 import { Translator } from "./translator.ts";
 
 const HELD = new TtlHolder().hold(5_000, "key");
 
 /** What the target does for the last of these commands. */
-async function translated(lines: string, scope: Scope = { only: undefined }): Promise<string> {
-  const translator = new Translator(scope, new TtlHolder(), 0);
+async function translated(
+  lines: string,
+  scope: Scope = { only: undefined },
+  origin: LogOrigin = "stream",
+): Promise<string> {
+  const translator = new Translator(scope, new TtlHolder(), 0, "redis", undefined, origin);
   let shown = "";
   for (const line of lines.split("; ")) {
     const action = await translator.next({ words: line.split(" ").map(bytesOf), end: 0 });
@@ -31,6 +36,7 @@ async function translated(lines: string, scope: Scope = { only: undefined }): Pr
 test.each([
   ["set k pxat", "0: set k pxat"],
   ["set k v ifeq ex EXAT 5", `0: set k v pxat ${HELD}`],
+  ["set k v xx later", "sherd refuses SET: syntax error"],
   ["set k v xx keepttl", "0: set k v keepttl"],
   ["select 3; expireat k 5 gt", `3: pexpireat k ${HELD}`],
   ["hpexpireat k 5000 nx fields 1 f", `0: hpexpireat k ${HELD} nx fields 1 f`],
@@ -71,6 +77,26 @@ test.each([
   ["select 16; incr k", "only databases 0 to 15 are supported"],
 ])("%s", async (lines, expected) => {
   expect(await translated(lines)).toBe(expected);
+});
+
+test.each([
+  ["set k v ifeq ex get EXAT 5", `0: set k v ifeq ex get pxat ${HELD}`],
+  ["getex k pxat 5000", `0: getex k pxat ${HELD}`],
+  ["hgetex k exat 5 fields 1 f", `0: hgetex k pxat ${HELD} fields 1 f`],
+  ["xtrim k maxlen ~ 5 limit 100", "0: xtrim k maxlen ~ 5 limit 100"],
+  ["xadd k IDMP p 1 * f v", "sherd has no idempotent producers (XADD with IDMP)"],
+  ["set k v ex 5 px 5", "a command has two kinds of expiry time"],
+  ["set k v ex 0", "an expiry time is out of range"],
+  ["expire k 9223372036854775807", "an expiry time is out of range"],
+  ["expire k 1e3", "an expiry time is not an integer"],
+  ["expire k 5 gt nx", "sherd refuses PEXPIREAT: NX and XX, GT or LT options at the same time are not compatible"],
+  ["select -1", "SELECT names no database"],
+  ["flushall later", "FLUSHALL has an unknown option"],
+  ["flushdb sync later", "FLUSHDB has an unknown option"],
+  ["FT.DROPINDEX i later", "FT.DROPINDEX has an unknown option"],
+  ["FT.ALIASADD a i later", "FT.ALIASADD has a wrong number of arguments"],
+])("in a file: %s", async (lines, expected) => {
+  expect(await translated(lines, { only: undefined }, "file")).toBe(expected);
 });
 
 test.each([

@@ -1,11 +1,12 @@
 import { DATABASES } from "../../core/base/index.ts";
+import { checkFlushMode } from "../../core/execution/commands/index.ts";
 import type { RdbTarget } from "../../core/rdb/index.ts";
 import { type Command, textOf } from "../data/index.ts";
 import type { LoggedCommand } from "../rdb/index.ts";
 import type { TtlHolder } from "./held-ttls.ts";
 import { type IndexAction, indexActionOf, isIndexCommand } from "./index-commands.ts";
 import { fromJsonDialect, type JsonDialect } from "./json-dialect.ts";
-import { isIgnoredRepetition, keyword, rewrite, Unsupported } from "./rewrite.ts";
+import { isIgnoredRepetition, keyword, type LogOrigin, rewrite, Unsupported } from "./rewrite.ts";
 import { databaseIn, type Scope, type SlotRanges } from "./scope.ts";
 import { isSlotCommand, mustOwn, SlotsMove, slotsClearedBy } from "./slot-moves.ts";
 import { mustBeValid } from "./validate.ts";
@@ -33,6 +34,7 @@ export class Translator {
   readonly #scope: Scope;
   readonly #holder: TtlHolder;
   readonly #target: RdbTarget;
+  readonly #origin: LogOrigin;
   /** The source's JSON module, if the target has another one. */
   readonly #jsonDialect: JsonDialect | undefined;
 
@@ -43,7 +45,9 @@ export class Translator {
     database: number,
     target: RdbTarget = "redis",
     jsonDialect?: JsonDialect,
+    origin: LogOrigin = "file",
   ) {
+    this.#origin = origin;
     this.#jsonDialect = target === "valkey" ? undefined : jsonDialect;
     this.#target = target;
     this.#scope = scope;
@@ -71,9 +75,10 @@ export class Translator {
   };
 
   #translate(name: string, words: readonly Uint8Array[]): Action | Promise<Action> {
-    if (name === "select") this.database = Number(textOf(words[1]));
+    if (name === "select") this.database = selectedBy(words);
     else if (name === "multi" || name === "exec") this.isInTransaction = name === "multi";
-    else if (name === "function" || name === "script") return { kind: "code", command: repeatable(name, words) };
+    else if (name === "function" || name === "script")
+      return { kind: "code", command: this.#origin === "stream" ? repeatable(name, words) : words };
     else if (!IGNORED.has(name)) return this.#onKeys(name, words);
     return NOTHING;
   }
@@ -82,6 +87,8 @@ export class Translator {
     const scope = this.#scope;
     if (name === "restore-asking" && scope.slots !== undefined) throw new SlotsMove();
     if (isSlotCommand(name)) return this.#clear(scope.only?.to, slotsClearedBy(name, words, scope));
+    if ((name === "flushall" || name === "flushdb") && checkFlushMode(words.slice(1)) !== undefined)
+      throw new Unsupported(`${name.toUpperCase()} has an unknown option`);
     if (name === "flushall") return this.#clear(scope.only?.to);
     const database = databaseIn(scope, this.database);
     const action = (command: Command | undefined): Action =>
@@ -93,13 +100,19 @@ export class Translator {
     if (isIndexCommand(name)) return indexActionOf(name, words, database === 0 && this.database === 0) ?? NOTHING;
     if (name === "flushdb") return this.#clear(database);
     if (name === "swapdb") return action(words);
-    if (name === "xadd" && isIgnoredRepetition(words)) return NOTHING;
-    const command = rewrite(name, words, this.#holder.hold, this.#target);
+    if (name === "xadd" && isIgnoredRepetition(words)) {
+      // Only in a server's own log does this form mean a repetition.
+      if (this.#origin === "file") throw new Unsupported("sherd has no idempotent producers (XADD with IDMP)");
+      return NOTHING;
+    }
+    const command = rewrite(name, words, { hold: this.#holder.hold, target: this.#target, origin: this.#origin });
     if (this.#jsonDialect !== undefined && name.startsWith("json.")) {
       mustBeValid(words);
       return action(fromJsonDialect(this.#jsonDialect, name, words));
     }
-    return command instanceof Promise ? command.then(action) : action(this.#holder.withRealConditions(command));
+    return command instanceof Promise
+      ? command.then(action)
+      : action(this.#holder.withRealConditions(command, mustBeValid));
   }
 
   /** Undefined means all databases. */
@@ -110,6 +123,12 @@ export class Translator {
     const command = [database === undefined ? "flushall" : "flushdb"];
     return { kind: "command", database: database ?? 0, command };
   }
+}
+
+function selectedBy(words: readonly Uint8Array[]): number {
+  const text = textOf(words[1]);
+  if (words.length !== 2 || !/^(0|[1-9]\d{0,9})$/.test(text)) throw new Unsupported("SELECT names no database");
+  return Number(text);
 }
 
 /** Every master of a cluster logs the same FUNCTION commands, and a command may be repeated after a restart. */

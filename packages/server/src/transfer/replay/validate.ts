@@ -19,7 +19,7 @@ const LIMITS = requestLimitsAt(LEVEL_NEWEST);
  * That way an import can name the command before it stores anything, and a copier can stop before it. Returns its keys.
  */
 export function mustBeValid(command: Command): readonly Uint8Array[] {
-  const [name, ...args] = command.map((word) => (typeof word === "string" ? Buffer.from(word) : word));
+  const [name, ...args] = wordsOf(command);
   const named = commandByName(name as Uint8Array);
   const spec = named && (wholeKeyspaceCommandOf(named) ?? shardCommandOf(named, args));
   if (spec === undefined || !arityFits(spec, args.length)) return [];
@@ -33,19 +33,29 @@ export function mustBeValid(command: Command): readonly Uint8Array[] {
   return keys;
 }
 
+const wordsOf = (command: Command): Uint8Array[] =>
+  command.map((word) => (typeof word === "string" ? Buffer.from(word) : word));
+
 /** Returns why sherd would refuse the code in a FUNCTION or SCRIPT command, whatever libraries it has. */
 export function whyCodeRefused(command: Command, check: CodeCheck): string | undefined {
-  const words = command.map((word) => (typeof word === "string" ? Buffer.from(word) : word));
+  const words = wordsOf(command);
+  if (`${keyword(words[0])} ${keyword(words[1])}` === "script load") return check.script(words.at(-1) as Uint8Array);
+  const codes = librariesIn(command);
+  if (typeof codes === "string") return codes;
+  return codes.map((code) => check.function(code, true)).find((reason) => reason !== undefined);
+}
+
+/** Returns the code of the function libraries that a command loads, or why it cannot be read. */
+export function librariesIn(command: Command): readonly Uint8Array[] | string {
+  const words = wordsOf(command);
   const name = `${keyword(words[0])} ${keyword(words[1])}`;
   const last = words.at(-1) as Uint8Array;
-  if (name === "script load") return check.script(last);
-  if (name === "function load") return check.function(last, true);
-  if (name !== "function restore") return undefined;
+  if (name === "function load") return [last];
+  if (name !== "function restore") return [];
   const payload = openPayload(words[2] ?? last, false);
   if (payload === undefined) return "FUNCTION RESTORE has a payload of an unknown version";
   try {
-    const codes = decodeFunctions(payload, LIMITS.argumentBytesMax);
-    return codes.map((code) => check.function(code, true)).find((reason) => reason !== undefined);
+    return decodeFunctions(payload, LIMITS.argumentBytesMax);
   } catch (error) {
     if (error instanceof InvalidRdb) return error.message;
     throw error;
