@@ -3,7 +3,7 @@ import { EXIT } from "../terminal/exit-codes.ts";
 import type { DatedOptions } from "./backup/dated.ts";
 import type { FollowOptions } from "./backup/follow.ts";
 import { compressOption, usersOption } from "./copying/exporting.ts";
-import { addTransferOptions, noSnapshotOption } from "./copying/transfer.ts";
+import { addTransferOptions, allowReplicaOption, noSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
 import { refuseOtherUrl } from "./options/locations.ts";
@@ -35,6 +35,7 @@ export function register(program: Command): void {
     .option("--allow-shrink", "remove old backups even if the new one has fewer than half as many keys")
     .addOption(usersOption())
     .addOption(noSnapshotOption())
+    .addOption(allowReplicaOption())
     .addOption(compressOption("the compression").default("gzip"))
     .addOption(
       new Option("--follow", "archive all writes until stopped, so that any second can be restored").conflicts([
@@ -42,6 +43,7 @@ export function register(program: Command): void {
         "allowShrink",
         "compress",
         "snapshot",
+        "allowReplica",
         "timeout",
         "verify",
       ]),

@@ -3,7 +3,7 @@ import type { ExitCode } from "../terminal/exit-codes.ts";
 import { addExistingOptions, type ExistingOptions, existingOf } from "./copying/existing.ts";
 import { addMigrationOptions, isMigration, type MigrationOptions } from "./copying/migration-options.ts";
 import { addressOfSide, addSideOptions, mustNameSides } from "./copying/sides.ts";
-import { addTransferOptions, noSnapshotOption, retryOptionsOf } from "./copying/transfer.ts";
+import { addTransferOptions, allowReplicaOption, noSnapshotOption, retryOptionsOf } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 
 interface CopyOptions extends ExistingOptions, MigrationOptions {
@@ -17,6 +17,7 @@ export function register(program: Command): void {
     .description("copy all keys with their values and TTLs from one store to another");
   addTransferOptions(addMigrationOptions(addExistingOptions(addSideOptions(command))))
     .addOption(noSnapshotOption())
+    .addOption(allowReplicaOption())
     .addOption(
       new Option("--require-snapshot", "refuse a source that has no snapshots, such as Redis").conflicts([
         "follow",
@@ -44,6 +45,7 @@ async function copyKeys(options: CopyOptions): Promise<ExitCode> {
     retry: retryOptionsOf(options),
     existing: existingOf(options),
     snapshot: options.snapshot ? wanted : "never",
+    allowReplica: options.allowReplica,
     monitor: reporter.monitor,
   });
   const { written, otherDatabases } = report;

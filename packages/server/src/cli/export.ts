@@ -5,7 +5,7 @@ import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import type { ExportFormat, ExportSource } from "../transfer/data/index.ts";
 import type { Monitor, TransferReport } from "../transfer/driver/index.ts";
 import { compressOption, type ExportingOptions, outputFile, usersOption, withStore } from "./copying/exporting.ts";
-import { addTransferOptions, noSnapshotOption } from "./copying/transfer.ts";
+import { addTransferOptions, allowReplicaOption, noSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { addConnectionOptions } from "./options/connection.ts";
@@ -13,6 +13,7 @@ import { refuseOtherUrl } from "./options/locations.ts";
 
 interface ExportOptions extends ExportingOptions {
   readonly snapshot: boolean;
+  readonly allowReplica?: true;
   readonly data?: readonly string[];
   readonly format?: "jsonl" | "rdb";
   readonly rdbTarget?: RdbTarget;
@@ -34,6 +35,7 @@ export function register(program: Command): void {
     .addOption(usersOption())
     .addOption(compressOption("(default: by the file extension, such as .gz or .zst)"))
     .addOption(noSnapshotOption())
+    .addOption(allowReplicaOption())
     .addOption(new Option("--require-snapshot").hideHelp().conflicts("snapshot"))
     .addOption(new Option("--only-this-address").hideHelp())
     .addOption(
@@ -72,7 +74,12 @@ async function write(file: string, options: ExportOptions, monitor: Monitor): Pr
   const [directories, users] = [options.data, options.users === true];
   if (directories === undefined) {
     return withStore(options, file !== "-", (store) =>
-      exportStore(store, file, { ...how, users, snapshot: options.snapshot }, monitor),
+      exportStore(
+        store,
+        file,
+        { ...how, users, snapshot: options.snapshot, allowReplica: options.allowReplica },
+        monitor,
+      ),
     );
   }
   const { openStoppedNodes } = await import("../transfer/stopped/index.ts");

@@ -14,6 +14,7 @@ export interface MigrationOptions extends SideOptions, TransferOptions {
   readonly force?: true;
   readonly withoutSource?: true;
   readonly skipUnsupported?: true;
+  readonly allowReplica?: true;
 }
 
 /** Following goes on through long outages unless --timeout is given. */

@@ -46,6 +46,7 @@ async function followOrFinish(stores: Sides, options: MigrationOptions): Promise
     ...stores,
     spoolDirectory: userPath(options.spool),
     skipsUnsupported: options.skipUnsupported === true,
+    allowReplica: options.allowReplica,
     timeoutMs: options.timeout * 1_000,
     signal: stopping.signal,
     notify: (line) => display.notify(line),
@@ -123,7 +124,7 @@ class StatusDisplay {
 
 async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode> {
   const reporter = new Reporter(options);
-  const found = await compareSides(sides.source as Store, sides, reporter.monitor);
+  const found = await compareSides(sides.source as Store, sides, options, reporter.monitor);
   const { keys, differences, unreplicated, hasOtherFunctions, functionsRefusal, isUnfinished, isEqual } = found;
   let report = reporter.headline("compared", keys) + describeLeftOut(differences, "different");
   report += describeLeftOut(unreplicated, "not replicated");

@@ -72,7 +72,7 @@ async function json(name: keyof typeof COMMANDS, ...args: string[]): Promise<Rec
 }
 
 async function serveAt(replies: Readonly<Record<string, string>> = {}): Promise<string> {
-  const INFO = bulk(`run_id:${randomBytes(20).toString("hex")}\r\n# Keyspace\r\n`);
+  const INFO = bulk(`run_id:${randomBytes(20).toString("hex")}\r\nrole:master\r\n# Keyspace\r\n`);
   const options = await serve({ ...REPLIES_OF_EMPTY_REDIS, INFO, SET: "+OK\r\n", SELECT: "+OK\r\n", ...replies });
   return `127.0.0.1:${options.at(-1)}`;
 }

@@ -33,6 +33,9 @@ export const skipUnsupportedOption = (when: string): Option =>
 export const noSnapshotOption = (): Option =>
   new Option("--no-snapshot", "read the keys one by one, so that different keys may be from different moments");
 
+export const allowReplicaOption = (): Option =>
+  new Option("--allow-replica", "accept a replica of Redis or Valkey, although it may lack writes");
+
 export const retryOptionsOf = ({ timeout }: TransferOptions): RetryOptions => ({
   timeoutMs: timeout * 1_000,
   notify: (line) => process.stderr.write(line),

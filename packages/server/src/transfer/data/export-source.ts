@@ -6,6 +6,7 @@ import { readScripts } from "./extras/scripts.ts";
 import { readUsers } from "./extras/users.ts";
 import { readIndexes, type UnreadIndexes } from "./indexes/read-indexes.ts";
 import { readStore } from "./reading/read-store.ts";
+import { type RoleOptions, RoleWatch } from "./reading/role-watch.ts";
 import type { Sink } from "./record.ts";
 import { describeScripts, describeUsers } from "./report.ts";
 import { databasesOf, totalKeys } from "./store/databases.ts";
@@ -36,7 +37,7 @@ export interface ExportSource {
   close(): Promise<void>;
 }
 
-export interface SourceOptions {
+export interface SourceOptions extends RoleOptions {
   readonly users?: boolean | undefined;
   /** With `false`, the keys are read one by one. Otherwise a store that provides no cluster snapshot is an error. */
   readonly snapshot?: boolean | undefined;
@@ -49,8 +50,8 @@ export const NO_SNAPSHOT_NOTE = "not a snapshot, so different keys may be from d
 
 export const openSource = (
   store: Store,
-  { users = false, snapshot = true }: SourceOptions = {},
-): Promise<ExportSource> => (snapshot ? openSnapshot(store, users) : openScan(store, users));
+  { users = false, snapshot = true, allowReplica }: SourceOptions = {},
+): Promise<ExportSource> => (snapshot ? openSnapshot(store, users) : openScan(store, users, { allowReplica }));
 
 async function openSnapshot(store: Store, withUsers: boolean): Promise<ExportSource> {
   const snapshot = await ClusterSnapshot.open(store);
@@ -80,7 +81,8 @@ async function openSnapshot(store: Store, withUsers: boolean): Promise<ExportSou
   }
 }
 
-async function openScan(store: Store, withUsers: boolean): Promise<ExportSource> {
+async function openScan(store: Store, withUsers: boolean, options: RoleOptions): Promise<ExportSource> {
+  const roles = await RoleWatch.begin(store, options);
   const total = totalKeys(await databasesOf(store));
   const { extras, note, unread } = await readExtras(store, withUsers);
   const indexes = await readIndexes(store);
@@ -90,7 +92,11 @@ async function openScan(store: Store, withUsers: boolean): Promise<ExportSource>
     extras: { ...extras, indexes: indexes.definitions },
     unread: { ...unread, indexes },
     note: NO_SNAPSHOT_NOTE + note,
-    read: (sink) => readStore(store, sink),
+    async read(sink) {
+      const coverage = await readStore(store, sink);
+      await roles.end();
+      return coverage;
+    },
     close: () => Promise.resolve(),
   };
 }

@@ -19,6 +19,7 @@
  *   changes.
  * - A source returns the databases and slots that it has completed, and a transfer fails if any are missing
  *   (`coverage.ts`). A file proves the same with its footers.
+ * - A Redis counts as read completely only if it was a master throughout (`reading/role-watch.ts`).
  * - A refusal, a missing field or a reply of another form never counts as "empty" or "equal" (`store/replies.ts`).
  * - The value and the expiry time of a record are read atomically. Different records are from the same moment only if
  *   they come from a cluster snapshot.
@@ -106,6 +107,7 @@ export {
 export { SCRIPT_COMMAND_WORDS_MAX, SNAPSHOT_ATTEMPTS_MAX } from "./limits.ts";
 export { Reader } from "./reading/read.ts";
 export { readDatabase, readStore } from "./reading/read-store.ts";
+export { type RoleOptions, RoleWatch } from "./reading/role-watch.ts";
 export { scanAllKeys, showsMovingSlot } from "./reading/scan.ts";
 export { Source } from "./reading/source.ts";
 export { type DataRecord, type KeyName, type KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";

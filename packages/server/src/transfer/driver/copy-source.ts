@@ -9,8 +9,9 @@ type SendIndexes = (definitions?: readonly data.IndexEntry[]) => Promise<void>;
  * The contents of a store, or of the database that its address names, for a sink that cannot start again. It reads
  * either a cluster snapshot or the keys one by one.
  */
-export const copySource = (store: data.Store, readsSnapshot: boolean): TransferSource => ({
+export const copySource = (store: data.Store, readsSnapshot: boolean, options: data.RoleOptions): TransferSource => ({
   async read(handlers) {
+    const roles = await data.RoleWatch.begin(store, options);
     let indexes: data.FoundIndexes | undefined;
     const sendIndexes: SendIndexes = async (definitions) => {
       const isKnown = definitions !== undefined && store.database === 0;
@@ -19,6 +20,7 @@ export const copySource = (store: data.Store, readsSnapshot: boolean): TransferS
     };
     const summary = await (readsSnapshot ? readSnapshot : scan)(store, handlers, sendIndexes);
     const { extras, unread } = await data.readExtras(store, false);
+    await roles.end();
     await handlers.takeExtras(extras);
     return { ...summary, unread: { ...unread, indexes } };
   },

@@ -10,6 +10,8 @@ import {
   describeUnknownIdentity,
   mustFitCeiling,
   namingFile,
+  type RoleOptions,
+  RoleWatch,
   type Store,
   warningsOfIndexes,
 } from "../data/index.ts";
@@ -38,7 +40,7 @@ const QUIET_MS = 1_000;
 /** A smaller backlog rarely covers a restart of the copier. */
 const BACKLOG_BYTES_MIN = 64 * 1024 * 1024;
 
-export interface FollowOptions {
+export interface FollowOptions extends RoleOptions {
   /** Undefined if the source is gone, and only the spool is to be applied. */
   readonly source: Store | undefined;
   readonly target: Store;
@@ -75,7 +77,12 @@ export function follow(
     // The old checkpoints are not read when starting over, so each follower asks for a snapshot.
     if (options.startsOver) await keys[0]?.mustAllowTransactions();
     else await claimToFollow(options, keys, masters);
-    if ((await masters.stateOf(0)).backlogBytes < BACKLOG_BYTES_MIN)
+    const { backlogBytes, isReplica } = await masters.stateOf(0);
+    if (isReplica)
+      notify(
+        `${options.source.name} is a replica, and its own lag is not shown here. Run --finish with the address of its master.\n`,
+      );
+    if (backlogBytes < BACKLOG_BYTES_MIN)
       notify(
         "The source has a small backlog, so an interruption may need a new full copy. Raise it with CONFIG SET repl-backlog-size.\n",
       );
@@ -104,6 +111,7 @@ export async function finish(options: FollowOptions): Promise<Finished> {
     const keys = await claimAll(target);
     for (const key of keys) mustCopySameDatabases(key, only);
     const checkpoints = (): Checkpoint[] => keys.flatMap(({ current }) => current ?? []);
+    const roles = source && (await RoleWatch.begin(source, options));
     if (!checkpoints().some(({ phase }) => phase === "releasing")) {
       const masters = options.source && new Masters(options.source);
       const lost = await describeLostSuspension(target, { only }, expiryModeOf(keys));
@@ -121,6 +129,7 @@ export async function finish(options: FollowOptions): Promise<Finished> {
     }
     await mustFitCeiling(target);
     indexes = source && (await copyIndexes(source, target, "end"));
+    await roles?.end();
     for (const key of keys) if (key.current !== undefined) await key.update({ phase: "releasing" });
     await resumeExpiry(
       target,
@@ -129,8 +138,8 @@ export async function finish(options: FollowOptions): Promise<Finished> {
     );
     // With the source, the followers have just found all slots in their places.
     mayLackSlots = source === undefined && checkpoints().some(({ haveSlotsMoved }) => haveSlotsMoved === true);
-    const writes = options.source === undefined ? "all writes that the spool had" : "all writes";
-    if (!mayLackSlots) notify(`The target has ${writes}, and clients can use it.\n`);
+    const limit = roles === undefined ? " that the spool had" : roles.readsReplica ? " that the replica had" : "";
+    if (!mayLackSlots) notify(`The target has all writes${limit}, and clients can use it.\n`);
     const total = checkpoints().reduce((sum, checkpoint) => sum + checkpoint.omissions, 0);
     // The first checkpoint records the number of checkpoints, so it is deleted last.
     for (const [index, key] of [...keys.entries()].reverse()) {

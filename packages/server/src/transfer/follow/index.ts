@@ -8,6 +8,7 @@
  * Invariants
  * - The source is only read. It never waits for the target.
  * - The target's checkpoint alone decides what is applied next. The spool can be lost at any time.
+ * - Any server of the replication history may be followed, but only a master can confirm that the copy is complete.
  * - No key of the target is deleted before the snapshot that replaces it has arrived and has been checked.
  * - A complete copy is replaced without `--start-over` only by a later snapshot of the same replication history.
  *

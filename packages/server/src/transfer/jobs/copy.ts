@@ -11,7 +11,7 @@ import {
 } from "../driver/index.ts";
 import { warnOfOtherMode } from "./mode-warning.ts";
 
-export interface CopyJob {
+export interface CopyJob extends data.RoleOptions {
   readonly from: RespAddress;
   readonly to: RespAddress;
   readonly retry: data.RetryOptions;
@@ -26,7 +26,7 @@ export interface Copied extends TransferReport {
   readonly otherDatabases: readonly number[];
 }
 
-export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob): Promise<Copied> {
+export function copy({ from, to, retry, existing, snapshot, allowReplica, monitor }: CopyJob): Promise<Copied> {
   return data.Store.using(from, retry, (source) =>
     data.Store.using(to, retry, async (target) => {
       const databases = await data.databasesOf(source);
@@ -36,7 +36,7 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
       if (origin === (to.database ?? origin)) await mustBeTwoStores(source, target);
       await warnOfOtherMode(source, target);
       const readsSnapshot = snapshot === "always" || (snapshot === "from-sherd" && source.topology.kind === "sherd");
-      const keys = { ...copySource(source, readsSnapshot), total: data.totalKeys(selected) };
+      const keys = { ...copySource(source, readsSnapshot, { allowReplica }), total: data.totalKeys(selected) };
       // The keys of another server may well be copied to a target without search.
       const store = storeSink(target, { existing, mayOmitIndexes: source.topology.kind !== "sherd" });
       const sink: TransferSink = (fill, extras) =>

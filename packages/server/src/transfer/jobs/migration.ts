@@ -28,6 +28,7 @@ export async function withSides<T>(
 export async function compareSides(
   source: data.Store,
   { target, only }: Sides,
+  options: data.RoleOptions,
   monitor: Monitor,
 ): Promise<Verified & { readonly isEqual: boolean }> {
   const identities = only?.from === only?.to ? await data.compareIdentities(source, target) : "different";
@@ -36,9 +37,11 @@ export async function compareSides(
     source.notify(
       `warning: ${target.name} is the source itself, or its master or replica, so this verifies no copy.\n`,
     );
+  const watches = [await data.RoleWatch.begin(source, options), await data.RoleWatch.begin(target, options)];
   const counts = [...(await data.databasesOf(source))].filter(([database]) => (only?.from ?? database) === database);
   const progress = monitor.startProgress("verify", data.totalKeys(new Map(counts)));
   const found = await verify(source, target, only, (done) => progress.update(done)).finally(() => progress.stop());
+  for (const roles of watches) await roles.end();
   const { differences, hasOtherFunctions, indexes } = found;
   const hasSameIndexes = indexes.differing.length + indexes.onlyInTarget.length + indexes.otherDocuments.length === 0;
   return { ...found, isEqual: differences.isEmpty && !hasOtherFunctions && hasSameIndexes };
