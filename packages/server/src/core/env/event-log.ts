@@ -69,6 +69,8 @@ export interface NewEvent {
   readonly outcome?: EventOutcome | undefined;
   readonly user?: string | undefined;
   readonly address?: string | undefined;
+  /** Identifies a numbered write. All attempts to run it have the same id, on whichever node. */
+  readonly writeId?: string | undefined;
 }
 
 type LogFields = Readonly<Record<string, unknown>>;

@@ -5,6 +5,7 @@ import {
   type EventLog,
   type EventQuery,
   type LoggedEvent,
+  withoutRepeatedAttempts,
 } from "../../core/service/event-log/index.ts";
 import { askPeer } from "../ask-peer.ts";
 import { parseEvents } from "./schema.ts";
@@ -38,9 +39,9 @@ export class EventCollector {
         events: id === this.#node.id ? this.answer(query) : parseEvents(await askPeer(this.#queries, id, query)),
       })),
     );
+    const all = replies.flatMap(({ node, events = [] }) => events.map((event) => ({ ...event, node })));
     return {
-      events: replies
-        .flatMap(({ node, events = [] }) => events.map((event) => ({ ...event, node })))
+      events: withoutRepeatedAttempts(all)
         .sort((left, right) => right.atMs - left.atMs)
         .slice(0, count),
       missing: replies.filter(({ events }) => events === undefined).map(({ node }) => node),

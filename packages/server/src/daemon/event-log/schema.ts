@@ -19,6 +19,7 @@ const EVENTS = z.array(
     firstAtMs: time,
     count: z.int(),
     sequence: z.int(),
+    writeIds: z.array(z.string()).optional(),
   }),
 );
 

@@ -158,7 +158,7 @@ export class Connection extends Client implements ScheduledWork {
     this.#shared.timer.completed(request);
     if (request.group === TO_COORDINATOR) {
       const transaction = request instanceof ExecRequest ? request.events : undefined;
-      this.#shared.commandEvents.onCoordinatorReply(this, reply, transaction);
+      this.#shared.commandEvents.onCoordinatorReply(this, reply, transaction, request.sessionHeader);
     }
     // MONITOR also shows the commands that a script calls. The shard lists them in the reply if `traced` is set.
     if (request.traced) this.#shared.monitors.showScriptCalls(this, reply, this.#shared.serverInfo.wallMs());

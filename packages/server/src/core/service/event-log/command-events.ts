@@ -78,16 +78,26 @@ export class CommandEvents {
   }
 
   /** Records what a transaction or a script has done. Only the coordinator runs recorded commands for them. */
-  onCoordinatorReply(sender: CommandSender, reply: Reply, transaction?: TransactionEvents): void {
+  onCoordinatorReply(
+    sender: CommandSender,
+    reply: Reply,
+    transaction?: TransactionEvents,
+    numbered?: { readonly session: number; readonly sequence: number },
+  ): void {
+    let recorded = 0;
+    const record = (command: DescribedCommand, result: Reply): void => {
+      recorded += 1;
+      this.#record(sender, command, result, numbered && `${numbered.session}:${numbered.sequence}:${recorded}`);
+    };
     for (const command of transaction?.commands ?? []) {
-      if (reply.type === "array") this.#record(sender, command, reply.items[command.position] ?? INDETERMINATE);
-      else this.#record(sender, command, reply.type === "error" ? reply : WATCH_FAILED);
+      if (reply.type === "array") record(command, reply.items[command.position] ?? INDETERMINATE);
+      else record(command, reply.type === "error" ? reply : WATCH_FAILED);
     }
     for (const change of databaseChangesOf(reply) ?? []) {
       const [database, name = "", ...args] = change.split(" ");
       const command = describeCommand(name, args.map(latin1Bytes), Number(database), "script");
       // The change stays in effect even if the script has failed afterwards.
-      if (command !== undefined) this.#record(sender, command, OK);
+      if (command !== undefined) record(command, OK);
     }
   }
 
@@ -95,9 +105,16 @@ export class CommandEvents {
     { user, socket }: Omit<CommandSender, "database">,
     command: DescribedCommand,
     reply: Reply | undefined,
+    writeId?: string,
   ): void {
     const { kind, text, textIfRefused } = command;
-    const event = { kind, text, user: user && utf8(latin1Bytes(user.name)), address: socket.remoteAddress };
+    const event = {
+      kind,
+      text,
+      user: user && utf8(latin1Bytes(user.name)),
+      address: socket.remoteAddress,
+      ...(writeId !== undefined && { writeId }),
+    };
     // The arguments of a command that only starts have not been validated, so a secret could be in any place.
     if (reply === undefined)
       return this.#node.recordEvent({ ...event, text: textIfRefused ?? text, outcome: "started" });

@@ -6,17 +6,20 @@ export const EVENTS_PER_LIST_MAX = 200;
 export const LINES_PER_PERIOD_MAX = 200;
 /** Equal events in a row are merged for this long. */
 export const PERIOD_MS = 60_000;
+/** Merged events keep the ids of this many writes, the latest ones. */
+const WRITE_IDS_MAX = 16;
 const TEXT_CHARACTERS_MAX = 512;
 const FIELD_CHARACTERS_MAX = 256;
 
 /** Nodes of other releases read these, so fields may be added but not renamed. */
-export interface LoggedEvent extends NewEvent {
+export interface LoggedEvent extends Omit<NewEvent, "writeId"> {
   /** The event has happened `count` times, from `firstAtMs` to `atMs` on the host's clock. */
   readonly atMs: number;
   readonly firstAtMs: number;
   readonly count: number;
   /** Orders the events of one node, also within a millisecond. */
   readonly sequence: number;
+  readonly writeIds?: readonly string[] | undefined;
 }
 
 interface EventList {
@@ -67,7 +70,7 @@ export class EventLog implements EventRecorder {
     for (const event of saved) this.#append(event);
   }
 
-  record(given: NewEvent, details?: Readonly<Record<string, unknown>>): void {
+  record({ writeId, ...given }: NewEvent, details?: Readonly<Record<string, unknown>>): void {
     const event = {
       ...given,
       text: printable(given.text, TEXT_CHARACTERS_MAX),
@@ -84,8 +87,10 @@ export class EventLog implements EventRecorder {
       last !== undefined &&
       Math.abs(atMs - last.firstAtMs) < PERIOD_MS &&
       COMPARED_FIELDS.every((field) => last[field] === event[field]);
-    if (isRepeated) list.events[list.events.length - 1] = { ...last, sequence, atMs, count: last.count + 1 };
-    else this.#append({ ...event, sequence, atMs, firstAtMs: atMs, count: 1 });
+    const earlierIds = (isRepeated && last.writeIds) || [];
+    const ids = writeId === undefined ? {} : { writeIds: [...earlierIds, writeId].slice(-WRITE_IDS_MAX) };
+    if (isRepeated) list.events[list.events.length - 1] = { ...last, ...ids, sequence, atMs, count: last.count + 1 };
+    else this.#append({ ...event, ...ids, sequence, atMs, firstAtMs: atMs, count: 1 });
     this.#writeLine(list, event, details);
     this.#onChange(listNameOf(event), list.events);
   }

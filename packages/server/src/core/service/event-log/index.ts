@@ -21,3 +21,4 @@ export {
   eventHandlers,
   isEventKind,
 } from "./reading.ts";
+export { withoutRepeatedAttempts } from "./repeated-attempts.ts";
