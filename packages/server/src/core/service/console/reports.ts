@@ -13,6 +13,11 @@ const USAGE_AGE_MS_MAX = 15_000;
 const ROWS_MAX = 100;
 /** Clients choose their names, which can be very long. */
 const NAME_CHARACTERS_MAX = 128;
+/** A client of a lane counts as active for this long after a command. */
+const ACTIVE_MS = 10_000;
+
+const busiest = <Row extends { readonly commands: number }>(rows: Row[]): Row[] =>
+  rows.sort((left, right) => right.commands - left.commands).slice(0, ROWS_MAX);
 
 export interface StatusReport extends NodeStatus {
   readonly version: string;
@@ -34,6 +39,8 @@ export interface SlowRow {
   readonly durationUs: number;
   readonly args: readonly string[];
   readonly address: string;
+  /** The client's name. Nodes before 0.11.0 do not report it. */
+  readonly name?: string;
 }
 
 interface ClientRow {
@@ -52,6 +59,8 @@ export interface ClientReport {
   readonly count: number;
   /** The clients that have sent the most commands. */
   readonly rows: readonly ClientRow[];
+  /** The commands of proxies' lanes, by the client that sent them. Nodes before 0.11.0 list the lanes in `rows`. */
+  readonly laneClients?: readonly Omit<ClientRow, "id" | "library" | "ageMs">[];
 }
 
 /** What a node reports on each topic. Nodes of other releases read these, so fields may be added but not renamed. */
@@ -162,19 +171,20 @@ export class Reporter {
   }
 
   #slowCommands(): SlowRow[] {
-    return this.#sources.connections.slow.log.latest(ROWS_MAX).map(({ id, atSeconds, value, args, address }) => ({
+    return this.#sources.connections.slow.log.latest(ROWS_MAX).map(({ id, atSeconds, value, args, address, name }) => ({
       id,
       atMs: atSeconds * 1_000,
       durationUs: value,
       args: args.map((arg) => latin1(arg)),
       address,
+      name: name.slice(0, NAME_CHARACTERS_MAX),
     }));
   }
 
   #clients(): ClientReport {
-    const { all, size, serverInfo, nowMs } = this.#sources.connections;
-    const busiest = [...all].sort((left, right) => right.commands - left.commands).slice(0, ROWS_MAX);
-    const rows = busiest.map((client) => ({
+    const { all, laneClients, serverInfo, nowMs } = this.#sources.connections;
+    const clients = [...all].filter(({ lane }) => lane?.origin.isKnown !== true);
+    const rows = busiest(clients).map((client) => ({
       id: client.publicId,
       address: client.address,
       name: client.name.slice(0, NAME_CHARACTERS_MAX),
@@ -185,6 +195,14 @@ export class Reporter {
       commands: client.commands,
       lastCommand: client.lastCommand?.name,
     }));
-    return { count: size, rows };
+    // The clients that have left stay in this table, so they must not displace those that are active.
+    const known = [...laneClients.all];
+    const active = known.filter(({ activeMs }) => nowMs - activeMs <= ACTIVE_MS);
+    const ofLanes = [...new Set([...busiest(active), ...busiest(known)])].map(({ activeMs, lastCommand, ...rest }) => ({
+      ...rest,
+      idleMs: nowMs - activeMs,
+      lastCommand: lastCommand?.name,
+    }));
+    return { count: clients.length, rows, laneClients: ofLanes };
   }
 }

@@ -16,6 +16,8 @@ const LOOPBACK = /^(127\.|\[::1\])/;
 /** An address and a name. Both are printable, so that neither can break a line of MONITOR. */
 const TAG = /^([!-~]*) ([!-~]*)/;
 const TAG_BYTES_MAX = 2_048;
+/** This much of a tag tells clients apart. */
+const KEY_BYTES_MAX = 256;
 
 /** Returns the address that is shown for a proxy's client, or undefined if the text is no address. */
 export function proxiedAddressOf(text: string, { remoteAddress }: ClientSocket): string | undefined {
@@ -24,7 +26,7 @@ export function proxiedAddressOf(text: string, { remoteAddress }: ClientSocket):
   return host && `${LOOPBACK.test(host) ? remoteAddress.replace(/:\d+$/, "") : host}:${port}`;
 }
 
-/** The argument of SHERD.FOR. Few commands reach MONITOR or SLOWLOG, so it is decoded only for those. */
+/** The argument of SHERD.FOR. Few commands reach MONITOR or SLOWLOG, so it is parsed only for those. */
 class Tag implements CommandClient {
   readonly #bytes: Uint8Array;
   readonly #socket: ClientSocket;
@@ -32,6 +34,17 @@ class Tag implements CommandClient {
   constructor(bytes: Uint8Array, socket: ClientSocket) {
     this.#bytes = bytes;
     this.#socket = socket;
+  }
+
+  /** False until the proxy has named a client. */
+  get isKnown(): boolean {
+    return this.#bytes.length > 0;
+  }
+
+  /** It is the same on all lanes of a proxy. */
+  get key(): string {
+    const { remoteAddress } = this.#socket;
+    return remoteAddress.slice(0, remoteAddress.lastIndexOf(":") + 1) + latin1(this.#bytes.subarray(0, KEY_BYTES_MAX));
   }
 
   get address(): string {
@@ -55,7 +68,7 @@ class Tag implements CommandClient {
 export class Lane {
   readonly shard: GroupId;
   /** The proxy's client whose commands are arriving. */
-  origin: CommandClient;
+  origin: Tag;
   readonly #socket: ClientSocket;
 
   constructor(shard: GroupId, socket: ClientSocket) {

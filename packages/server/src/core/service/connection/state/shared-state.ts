@@ -20,6 +20,7 @@ import { withClusterDefaults } from "./cluster-defaults.ts";
 import { Backlogs } from "./input-backlog.ts";
 import { IntakeTimeSlice } from "./intake-time-slice.ts";
 import { KnownProxies } from "./known-proxies.ts";
+import { LaneClients } from "./lane-clients.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 
@@ -89,6 +90,7 @@ export class SharedState {
   readonly pause: ClientPause = new ClientPause();
   readonly closedProxied: ClosedProxied = new ClosedProxied();
   readonly proxies: KnownProxies = new KnownProxies(this);
+  readonly laneClients: LaneClients = new LaneClients();
   readonly waits: ReplicaWaits;
   readonly timeSlice: IntakeTimeSlice;
   /** The counters of INFO, since the start of the process. The first two count connections. */
@@ -226,6 +228,7 @@ export class SharedState {
     if (spec?.family === "proxy" || (client.transaction?.isInRound === true && spec?.name === "exec")) return;
     this.commands += 1;
     client.commands += 1;
+    if (client.lane !== undefined) this.laneClients.count(client.lane, client.user?.name, spec, this.nowMs);
     if (spec === undefined) return;
     client.lastCommand = spec;
     if (this.monitors.size > 0) this.monitors.show(client, spec, args, this.serverInfo.wallMs());
