@@ -7,6 +7,8 @@ import { fileURLToPath } from "node:url";
 import { noticeOf } from "./notice.mjs";
 
 const SOURCES = fileURLToPath(new URL("../packages/console/src", import.meta.url));
+/** The page shares this file with the server. */
+const INLINE_PARSER = "../../server/src/core/execution/resp/inline.ts";
 const OUTPUT = fileURLToPath(new URL("../packages/server/program/console", import.meta.url));
 /** This file is written last. */
 const PAGE = join(OUTPUT, "index.html");
@@ -14,7 +16,8 @@ const PAGE = join(OUTPUT, "index.html");
 export function isConsoleCurrent() {
   if (!existsSync(PAGE)) return false;
   const builtMs = statSync(PAGE).mtimeMs;
-  return readdirSync(SOURCES, { recursive: true }).every((file) => statSync(join(SOURCES, file)).mtimeMs <= builtMs);
+  const files = [...readdirSync(SOURCES, { recursive: true }), INLINE_PARSER];
+  return files.every((file) => statSync(join(SOURCES, file)).mtimeMs <= builtMs);
 }
 
 export async function bundleConsole() {

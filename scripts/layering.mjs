@@ -284,7 +284,7 @@ function problemOutside(file, target) {
   return into === from[0] || outer[from[0]]?.includes(into) ? undefined : `${from[0]} may not import ${into}`;
 }
 
-/** The console's page runs in a browser, so it shares only the RESP codec and the types of its routes with the server. */
+/** The console's page runs in a browser, so it shares only the RESP codecs and the types of its routes with the server. */
 function problemInPage(file, target) {
   const isPure = relative(page, file).startsWith("model/");
   if (target === "@sherd/client/protocol" || target === "@msgpack/msgpack") return undefined;
@@ -294,6 +294,8 @@ function problemInPage(file, target) {
       : "this part of the page may not import that package";
   const into = resolve(dirname(file), target);
   if (file === join(page, "model/api.ts") && into === join(server, "daemon/console/api.ts")) return undefined;
+  if (file === join(page, "model/command-line.ts") && into === join(server, "core/execution/resp/inline.ts"))
+    return undefined;
   return into.startsWith(isPure ? join(page, "model") : page) ? undefined : "this part of the page may not import that";
 }
 

@@ -2,8 +2,10 @@
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer, type IncomingMessage, request } from "node:http";
+import { createServer as createTlsServer } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { pipeline } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { sendHttpRequest } from "../../packages/server/src/daemon/http-request.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
@@ -54,8 +56,11 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
       timeout: 30_000,
     });
   await offered().toEqual([]);
+  await expectText(card(page, "Value"), "your user may not run WATCH, MULTI, EXEC, SET, EXPIRE, UNLINK on this key");
+  await expectText(card(page, "Keys"), "your user may not create keys");
+  await checkLayout(page, "data-read-only");
   for (const [rules, buttons] of [
-    ["+@write", ["Set TTL", "Delete key"]],
+    ["+@write", []],
     ["+@transaction", ["New key", "Set TTL", "Delete key", "Edit"]],
     ["resetkeys %R~public:* ~own:*", ["New key"]],
   ] as const) {
@@ -66,6 +71,7 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
   await go(page, "Cluster");
   await expectText(card(page, "Nodes"), "node-4");
   expect(await page.getByRole("button", { name: /^(Drain|Remove|Rebalance|Reshard)/ }).count()).toBe(0);
+  await expectText(card(page, "Nodes"), "Actions are hidden, because your user may not");
   await checkLayout(page, "cluster-read-only");
   await go(page, "Activity");
   await expectText(card(page, "Hot keys"), "This needs permission to run MONITOR.");
@@ -132,4 +138,43 @@ test("the console works over TLS, where a client certificate counts like a passw
   };
   expect(await statusWith({})).toBe(403);
   expect(await statusWith({ cert: readFileSync(client.cert), key: readFileSync(client.key) })).toBe(200);
+});
+
+/** Starts an HTTP proxy that ends TLS and does what the manual asks for. Returns its port. */
+async function startHttpProxy(port: number): Promise<number> {
+  const files = await (await TestAuthority.create()).issue("proxy");
+  const headersOf = ({ headers }: IncomingMessage) => ({ ...headers, "x-forwarded-for": "192.0.2.1" });
+  const server = createTlsServer({ cert: readFileSync(files.cert), key: readFileSync(files.key) }, (from, to) => {
+    const options = { host: "127.0.0.1", port, path: from.url, method: from.method, headers: headersOf(from) };
+    const forwarded = request(options, (reply) => reply.pipe(to.writeHead(reply.statusCode ?? 502, reply.headers)));
+    from.pipe(forwarded).on("error", (error) => to.destroy(error));
+  });
+  server.on("upgrade", (from: IncomingMessage, socket) => {
+    const node = connect(port, "127.0.0.1");
+    const lines = Object.entries(headersOf(from)).map(([name, value]) => `${name}: ${String(value)}\r\n`);
+    node.write(`GET ${from.url} HTTP/1.1\r\n${lines.join("")}\r\n`);
+    pipeline(socket, node, socket, () => node.destroy());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+test("behind an HTTP proxy that ends TLS, a visitor needs a password, and can then edit keys", async () => {
+  // Chromium resolves every name below `localhost` to the loopback address.
+  const args = (): string[] => ["--console-hosts", "sherd.localhost"];
+  const cluster = await TestCluster.start({ nodes: 1, shards: 1, args });
+  const client = await dial(cluster, "node-1");
+  await client.call("ACL SETUSER editor on >secret ~* +@read +@write +@transaction +info".split(" "));
+  await client.call(["SET", "greeting", "hello"]);
+  const page = await openUrl(`https://sherd.localhost:${await startHttpProxy(cluster.firstNode.httpPort)}/#/cluster`);
+  await expectText(card(page, "Nodes"), /a user without a password sees only[^]*node-1/);
+  await press(page, "Sign in");
+  await page.getByLabel("User").fill("editor");
+  await enter(page, "Password", "secret");
+  await go(page, "Data");
+  await page.getByRole("link", { name: /^greeting/ }).click();
+  await press(page, "Edit");
+  await confirm(page, "Save", { Value: "through the proxy" });
+  await expectText(card(page, "Value").locator("pre"), "through the proxy");
 });

@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { TestArchive } from "../harness/archive.ts";
 import { checkLayout, expectText } from "../harness/browser.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { card, enter, go, MARKUP, open, press, shareCluster, useBrowser } from "../harness/console.ts";
+import { card, confirm, enter, go, MARKUP, open, press, shareCluster, useBrowser } from "../harness/console.ts";
 import { dial } from "../harness/users.ts";
 
 useBrowser();
@@ -47,6 +47,34 @@ describe("on one cluster", () => {
     await checkLayout(page, "commands");
   });
 
+  test("pasted lines are separate commands, which are split as in redis-cli", async () => {
+    await call("MSET", "tmp", "1", "keepme", "kept");
+    const page = await open(cluster, "commands");
+    const log = page.getByRole("log");
+    await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+    const paste = async (text: string): Promise<void> => {
+      await page.getByLabel("Command", { exact: true }).fill("");
+      await page.evaluate(`navigator.clipboard.writeText(${JSON.stringify(text)})`);
+      await page.keyboard.press("ControlOrMeta+V");
+      await checkLayout(page, "pasted");
+      await page.keyboard.press("Enter");
+    };
+    await paste("DEL tmp\r\nGET keepme\n");
+    await expectText(log, /DEL tmp\s+\(integer\) 1\s+GET keepme\s+"kept"/);
+    await paste('DEL keepme\nSET a "b');
+    await expectText(log, "Nothing was run");
+    await paste("PING\nFLUSHALL");
+    await confirm(page, "Cancel");
+    await paste("SELECT 1\nQUIT\nDEL keepme\nDEL keepme");
+    await expectText(log, "The remaining 1 command was not run.");
+    await paste(String.raw`RPUSH words name="John Doe" "it\'s"`);
+    await expectText(log, "(integer) 2");
+    expect([await call("LRANGE", "words", "0", "-1"), await call("GET", "keepme")]).toEqual([
+      ["name=John Doe", "it's"],
+      "kept",
+    ]);
+  });
+
   test("the load, hot keys, slow commands and clients of other nodes are shown", async () => {
     await call("CLIENT", "SETNAME", "checkout");
     await call("CONFIG", "SET", "slowlog-log-slower-than", "0");
@@ -62,7 +90,8 @@ describe("on one cluster", () => {
       return load;
     });
     await expectText(card(page, "Hot keys").locator("tbody tr").first(), /^visits/);
-    await expectText(card(page, "Slow commands"), MARKUP);
+    await expectText(card(page, "Slow commands"), `GET ${JSON.stringify(MARKUP)}`);
+    await expectText(card(page, "Slow commands"), /checkout\s+127\.0\.0\.1:\d+\s+node-2/);
     await expectText(card(page, "Clients"), /node-2\s+default\s+checkout/);
     const first = Math.floor(Number(await call("CLUSTER", "KEYSLOT", "visits")) / 128) * 128;
     await expectText(card(page, "Load by slot"), `Busiest now: slots ${first}–${first + 127}`);

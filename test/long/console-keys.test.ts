@@ -37,6 +37,15 @@ describe("on one cluster", () => {
     expect(await page.locator("main img, main script").count()).toBe(0);
   });
 
+  test("Enter repeats a search", async () => {
+    const page = await open(cluster, "data");
+    await enter(page, "Key prefix or pattern", "late:");
+    await expectText(card(page, "Keys"), "No key was found.");
+    await call("SET", "late:1", "value");
+    await page.keyboard.press("Enter");
+    await expectText(page.locator(".keys"), "late:1");
+  });
+
   test("a value does not wait for a search, and a replaced search stops", async () => {
     const page = await open(cluster, "data?key=user:1");
     // This proxy holds back a search for `slow`, and everything behind it on its connection.

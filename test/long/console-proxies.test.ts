@@ -4,7 +4,7 @@ import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { checkLayout, expectText } from "../harness/browser.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { card, MARKUP, open, useBrowser } from "../harness/console.ts";
+import { callerOf, card, go, MARKUP, open, useBrowser } from "../harness/console.ts";
 import { startTestProxy, timeOutOnce } from "../harness/proxy.ts";
 
 useBrowser();
@@ -33,4 +33,25 @@ test("a proxy appears, shows a timeout and its end, and what proxies report stay
   await expectText(proxies, MARKUP);
   expect(await proxies.locator("img, script").count()).toBe(0);
   await checkLayout(page, "many-proxies");
+});
+
+test("a proxy's client gets the credit for its commands, and a write that the proxy repeats is one event", async () => {
+  const cluster = await TestCluster.start({ preset: "redis" });
+  const { host, port } = await startTestProxy(cluster);
+  const client = await RespConnection.open({ host, port });
+  onTestFinished(() => client.destroy());
+  const call = callerOf(client);
+  await call("CLIENT", "SETNAME", "checkout");
+  for (let at = 0; at < 200; at += 1) await call("INCR", "visits");
+  const page = await open(cluster, "activity");
+  await expectText(card(page, "Clients"), /checkout\s+\S+\s+2\d\d\s/);
+  expect(await card(page, "Clients").innerText()).not.toContain("sherd-lane");
+  // The pause makes the proxy send the write through a second node.
+  await call("CLIENT", "PAUSE", "1500", "WRITE");
+  await call("FT.CREATE", "notes", "SCHEMA", "topic", "TAG");
+  await go(page, "Events");
+  await expectText(card(page, "Events"), "FT.CREATE");
+  expect((await card(page, "Events").innerText()).match(/FT\.CREATE.*(\s+\d+ times)?/g)).toEqual([
+    expect.not.stringContaining("times"),
+  ]);
 });

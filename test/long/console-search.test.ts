@@ -69,6 +69,13 @@ test("names and values stay text, also in a read-only cluster", async () => {
   await expectText(page.getByRole("group", { name: "Document" }), "<script>");
 });
 
+test("a result shows all tags of an array", async () => {
+  await send("FT.CREATE posts ON JSON PREFIX 1 post: SCHEMA $.tags[*] AS tags TAG $.by[*].name AS names TAG");
+  await send('JSON.SET post:1 $ {"tags":["red","green"],"by":[{"name":"ann"},{"name":"bob"}]}');
+  const page = await open(cluster, "search?index=posts");
+  await expectText(card(page, "Query"), '["red","green"]\t["ann","bob"]');
+});
+
 test("a user searches only the indexes whose keys it may read", async () => {
   for (const name of ["public", "secret"]) {
     await send(`FT.CREATE ${name} PREFIX 1 ${name}: SCHEMA ${name}Field TAG`);

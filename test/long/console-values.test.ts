@@ -3,6 +3,7 @@
  * of its large values.
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { encode } from "@msgpack/msgpack";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -118,6 +119,73 @@ describe("on one cluster", () => {
     expect(await call("GET", "path")).toBe("C:\\new\\table\none2");
   });
 
+  test("a conflict keeps the typed text and shows the other value, also before a deletion", async () => {
+    await call("HSET", "cart", "a", "1", "b", "2");
+    const page = await open(cluster, "data?key=cart");
+    const dialog = page.getByRole("dialog");
+    await press(page, "Edit a");
+    await call("HSET", "cart", "a", "theirs");
+    await submit(page, "Save", { Value: "mine" });
+    await expectText(dialog, /The field a is now\s+theirs[^]*Another client/);
+    await checkLayout(page, "conflict");
+    await confirm(page, "Save anyway");
+    expect(await call("HGET", "cart", "a")).toBe("mine");
+    for (const [button, action, fields] of [
+      ["Delete b", "Delete", {}],
+      ["Set TTL", "Save", { "TTL in seconds": "5" }],
+      ["Delete key", "Delete", {}],
+    ] as const) {
+      await press(page, button);
+      await call("HSET", "cart", "b", `before ${button}`);
+      await submit(page, action, fields);
+      await expectText(dialog, new RegExp(`The field b is now\\s+before ${button}`));
+      expect([await call("HLEN", "cart"), await call("TTL", "cart")]).toEqual([2, -1]);
+      await confirm(page, button === "Delete key" ? "Delete anyway" : "Cancel");
+    }
+    expect(await call("EXISTS", "cart")).toBe(0);
+  });
+
+  test.each(["+@all", "-@all +@read +@write +@transaction +acl"])("a busy hash is edited with %s", async (rules) => {
+    await call("HSET", "busy", "note", "old");
+    await call("ACL", "SETUSER", "default", ...rules.split(" "));
+    let isBusy = true;
+    const writes = (async () => {
+      while (isBusy) await Promise.all([call("HINCRBY", "busy", "hits", "1"), sleep(50)]);
+    })();
+    onTestFinished(async () => {
+      isBusy = false;
+      await writes;
+      await call("ACL", "SETUSER", "default", "+@all");
+    });
+    const page = await open(cluster, "data?key=busy");
+    for (const Value of ["one", "two", "three"]) {
+      await press(page, "Edit note");
+      await confirm(page, "Save", { Value });
+      expect(await call("HGET", "busy", "note")).toBe(Value);
+    }
+  });
+
+  test("TTLs count down, and saving one unchanged does not extend it", async () => {
+    await call("HSETEX", "lease", "EX", "1000", "FIELDS", "1", "a", "1");
+    await call("EXPIRE", "lease", "1000");
+    const before = await call("PEXPIRETIME", "lease");
+    const page = await open(cluster, "data?key=lease");
+    await expectText(card(page, "Value"), /expires in 1[67] min[^]*\s1[67] min/);
+    await page.clock.setFixedTime(Date.now() + 600_000);
+    await expectText(card(page, "Value"), /expires in [67] min[^]*\s[67] min/);
+    await press(page, "Set TTL");
+    expect(Number(await page.getByLabel("TTL in seconds").inputValue())).toBeLessThanOrEqual(400);
+    await confirm(page, "Save");
+    expect(await call("PEXPIRETIME", "lease")).toBe(before);
+  });
+
+  test("an entry's value cannot pass for further fields", async () => {
+    await call("XADD", "alike", "1-1", "a", "1", "b", "x=y  c=3");
+    await call("XADD", "alike", "2-1", "a", "1", "b", "x=y", "c", "3");
+    const page = await open(cluster, "data?key=alike");
+    await expectText(page.getByLabel("Elements"), /a=1 {2}b="x=y {2}c=3"[^]*a=1 {2}b="x=y" {2}c=3/);
+  });
+
   test("ordered values are paged in descending order, and streams show the lag of their groups", async () => {
     const numbers = Array.from({ length: 150 }, (_, at) => `${at}`);
     await call("RPUSH", "jobs", ...numbers);
@@ -154,7 +222,7 @@ describe("on one cluster", () => {
     await press(page, "Show 3-0");
     const dialog = page.getByRole("dialog");
     for (let pages = 0; pages < 10; pages += 1) await dialog.getByRole("button", { name: "Next" }).press("Enter");
-    await expectText(dialog, /name=file 3\s+Bytes 655,360 to/);
+    await expectText(dialog, /name="file 3"\s+Bytes 655,360 to/);
     await checkLayout(page, "element");
   });
 

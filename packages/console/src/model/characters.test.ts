@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { escaped, plainText, spelledOut, unescaped, utf8, utf8Bytes } from "./bytes.ts";
-import { splitLine } from "./command-line.ts";
+import { commandsIn } from "./command-line.ts";
 import { jsonPreview } from "./json-text.ts";
 
 test.each([
@@ -18,7 +18,7 @@ test.each([
   expect([escaped(bytes), plainText(bytes), jsonPreview(bytes)]).toEqual([text, text, text]);
   expect(spelledOut(text)).not.toMatch(/[\p{C}\p{Z}\p{DI}]/u);
   expect(unescaped(spelledOut(text))).toEqual(bytes);
-  expect(splitLine(`get ${text}\u3000 `).map(utf8)).toEqual(["get", `${text}\u3000`]);
+  expect(commandsIn(`get ${text}\u3000 `)[0]!.args.map(utf8)).toEqual(["get", `${text}\u3000`]);
 });
 
 test("an invisible character that the text does not need is escaped", () => {

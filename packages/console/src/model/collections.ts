@@ -1,10 +1,10 @@
 /** For each type of collection: how its elements are read in pages, and the forms and commands that change them. */
 import type { RespValue } from "@sherd/client/protocol";
-import { bytesEqual, joined, latin1, preview, utf8Bytes } from "./bytes.ts";
+import { bytesEqual, joined, latin1, latin1Bytes, preview, spelledOut, utf8Bytes } from "./bytes.ts";
+import type { Change, Check } from "./changes.ts";
 import {
   bytesIn,
   type Caller,
-  type Change,
   type Command,
   PAGE_ROWS,
   pairsIn,
@@ -12,13 +12,17 @@ import {
   readFitting,
   scanPages,
 } from "./commands.ts";
-import { duration, timeOfId } from "./format.ts";
+import { expiryOf, secondsLeft } from "./expiry.ts";
+import { timeOfId } from "./format.ts";
 import { type Form, fieldsOf, seconds } from "./forms.ts";
 
 export interface Element {
   readonly cells: readonly (Uint8Array | string)[];
+  /** The last column counts down to this time on the browser's clock. */
+  readonly expiresAtMs?: number | undefined;
   /** Undefined if the element cannot be changed. */
-  readonly edit?: Form;
+  readonly edit?: () => Form;
+  /** Its checks cover all that the row shows. */
   readonly remove: Change;
 }
 
@@ -40,37 +44,41 @@ export interface Collection {
 }
 
 const EMPTY = new Uint8Array(0);
-const absent = (read: Command, what: string): NonNullable<Change["guard"]> => ({
-  read,
-  reply: 0,
-  otherwise: `This ${what} exists already.`,
-});
+const LABEL_BYTES = 40;
+const named = (what: string, name: Uint8Array): string => `${what} ${spelledOut(preview(name, LABEL_BYTES))}`;
+const absent = (read: Command, reply: 0 | null, what: string): Check[] => [
+  { read, reply, label: what, otherwise: `This ${what} exists already.` },
+];
 
 const setField = (key: Uint8Array, field: Uint8Array, value: Uint8Array, ttl: Uint8Array): Command =>
   ttl.length === 0 ? ["HSET", key, field, value] : ["HSETEX", key, "EX", seconds(ttl), "FIELDS", "1", field, value];
 
 async function hashElements(key: Uint8Array, fields: Uint8Array[], caller: Caller): Promise<Element[]> {
   const values = (await caller.call(["HMGET", key, ...fields])) as (Uint8Array | null)[];
-  const ttls = (await caller.call(["HTTL", key, "FIELDS", `${fields.length}`, ...fields])) as number[];
+  const ofAll = (name: string) =>
+    caller.call([name, key, "FIELDS", `${fields.length}`, ...fields]) as Promise<number[]>;
+  const [times, ttls] = await Promise.all([ofAll("HPEXPIRETIME"), ofAll("HTTL")]);
   return fields.flatMap((field, at): Element[] => {
-    const [value = null, ttl] = [values[at], ttls[at] as number];
+    const value = values[at] ?? null;
     if (value === null) return [];
-    const shownTtl = ttl < 0 ? "" : `${Math.max(1, ttl)}`;
-    const change = ([next = EMPTY, nextTtl = EMPTY]: readonly Uint8Array[]): Change => {
-      // The TTL in the form dates from when the list was loaded, so it is written only if the user has changed it.
-      const keepsTtl = latin1(nextTtl) === shownTtl;
-      const write = keepsTtl
-        ? ["HSETEX", key, "KEEPTTL", "FIELDS", "1", field, next]
-        : setField(key, field, next, nextTtl);
-      return { guard: { read: ["HGET", key, field], reply: value }, writes: [write] };
+    const read = ["HPEXPIRETIME", key, "FIELDS", "1", field];
+    const expiry = expiryOf(Number(ttls[at]) * 1_000, named("The TTL of", field), read, [times[at] as number]);
+    const check = { read: ["HGET", key, field], reply: value, label: named("The field", field) };
+    const edit = (): Form => {
+      const shownTtl = secondsLeft(expiry);
+      return {
+        fields: fieldsOf({ Value: value, "TTL in seconds": shownTtl }),
+        // The TTL runs on while the form is open, so it is written only if the user has changed it.
+        change: ([next = EMPTY, ttl = EMPTY]) => ({
+          ...(latin1(ttl) === shownTtl
+            ? { checks: [check], writes: [["HSETEX", key, "KEEPTTL", "FIELDS", "1", field, next]] }
+            : { checks: [check, expiry.check], writes: [setField(key, field, next, ttl)] }),
+          onConflict: "overwrite",
+        }),
+      };
     };
-    return [
-      {
-        cells: [field, value, ttl < 0 ? "" : duration(ttl * 1_000)],
-        edit: { fields: fieldsOf({ Value: value, "TTL in seconds": shownTtl }), change },
-        remove: { writes: [["HDEL", key, field]] },
-      },
-    ];
+    const remove: Change = { checks: [check, expiry.check], writes: [["HDEL", key, field]], onConflict: "force" };
+    return [{ cells: [field, value, ""], expiresAtMs: expiry.atMs, edit, remove }];
   });
 }
 
@@ -92,24 +100,29 @@ const hash: Collection = {
   add: (key) => ({
     fields: fieldsOf({ Field: EMPTY, Value: EMPTY, "TTL in seconds": "" }),
     change: ([field = EMPTY, value = EMPTY, ttl = EMPTY]) => ({
-      guard: absent(["HEXISTS", key, field], "field"),
+      checks: absent(["HEXISTS", key, field], 0, "field"),
       writes: [setField(key, field, value, ttl)],
     }),
   }),
 };
 
-const setElement = (key: Uint8Array, member: Uint8Array): Element => ({
-  cells: [member],
-  edit: {
-    fields: fieldsOf({ Member: member }),
-    change: ([next = EMPTY]) => ({
-      guard: { read: ["SISMEMBER", key, member], reply: 1 },
-      // Adding comes first, because a set that becomes empty loses its TTL.
-      writes: [["SADD", key, next], ...(bytesEqual(next, member) ? [] : [["SREM", key, member]])],
+function setElement(key: Uint8Array, member: Uint8Array): Element {
+  const checks = [
+    { read: ["SISMEMBER", key, member], reply: 1, label: named("The member", member), shown: () => undefined },
+  ];
+  return {
+    cells: [member],
+    edit: () => ({
+      fields: fieldsOf({ Member: member }),
+      change: ([next = EMPTY]) => ({
+        checks,
+        // Adding comes first, because a set that becomes empty loses its TTL.
+        writes: [["SADD", key, next], ...(bytesEqual(next, member) ? [] : [["SREM", key, member]])],
+      }),
     }),
-  },
-  remove: { writes: [["SREM", key, member]] },
-});
+    remove: { checks, writes: [["SREM", key, member]] },
+  };
+}
 
 const set: Collection = {
   element: ["member", "members"],
@@ -159,17 +172,17 @@ function rangePages(
 }
 
 function listElement(key: Uint8Array, index: number, value: Uint8Array, length: number): Element {
-  const guard = { read: ["LINDEX", key, `${index}`], reply: value };
+  const checks = [{ read: ["LINDEX", key, `${index}`], reply: value, label: `The element at index ${index}` }];
   // No command removes by index, so the element is replaced by a unique marker, which is searched from the nearer end.
   const marker = `removed by the console ${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
   return {
     cells: [`${index}`, value],
-    edit: {
+    edit: () => ({
       fields: fieldsOf({ Element: value }),
-      change: ([next = EMPTY]) => ({ guard, writes: [["LSET", key, `${index}`, next]] }),
-    },
+      change: ([next = EMPTY]) => ({ checks, writes: [["LSET", key, `${index}`, next]], onConflict: "overwrite" }),
+    }),
     remove: {
-      guard,
+      checks,
       writes: [
         ["LSET", key, `${index}`, marker],
         ["LREM", key, index < length / 2 ? "1" : "-1", marker],
@@ -200,17 +213,17 @@ const list: Collection = {
 const rankPages = (key: Uint8Array, start: string, isDescending = false): ReadPage<Element> =>
   rangePages(["ZCARD", key], { start, isDescending }, async (caller, from, to) => {
     const pairs = pairsIn(await caller.call(["ZRANGE", key, `${from}`, `${to}`, "WITHSCORES"]));
-    return pairs.map(([member, score], at) => ({
-      cells: [`${from + at}`, member, latin1(score)],
-      edit: {
-        fields: fieldsOf({ Score: latin1(score) }),
-        change: ([next = EMPTY]) => ({
-          guard: { read: ["ZSCORE", key, member], reply: score },
-          writes: [["ZADD", key, next, member]],
+    return pairs.map(([member, score], at): Element => {
+      const checks = [{ read: ["ZSCORE", key, member], reply: score, label: named("The score of", member) }];
+      return {
+        cells: [`${from + at}`, member, latin1(score)],
+        edit: () => ({
+          fields: fieldsOf({ Score: latin1(score) }),
+          change: ([next = EMPTY]) => ({ checks, writes: [["ZADD", key, next, member]], onConflict: "overwrite" }),
         }),
-      },
-      remove: { writes: [["ZREM", key, member]] },
-    }));
+        remove: { checks, writes: [["ZREM", key, member]], onConflict: "force" },
+      };
+    });
   });
 
 const zset: Collection = {
@@ -230,7 +243,7 @@ const zset: Collection = {
   add: (key) => ({
     fields: fieldsOf({ Member: EMPTY, Score: "0" }),
     change: ([member = EMPTY, score = EMPTY]) => ({
-      guard: { read: ["ZSCORE", key, member], reply: null, otherwise: "This member exists already." },
+      checks: absent(["ZSCORE", key, member], null, "member"),
       writes: [["ZADD", key, score, member]],
     }),
   }),
@@ -238,6 +251,40 @@ const zset: Collection = {
 
 const EQUALS = utf8Bytes("=");
 const GAP = utf8Bytes("  ");
+const [SPACE, DOUBLE_QUOTE, SINGLE_QUOTE] = [0x20, 0x22, 0x27];
+
+/**
+ * Quotes a name or a value of an entry if it could be mistaken for several. Backslashes are left for the escapes of
+ * bytes, so a quotation mark that would end the text is doubled.
+ */
+function quotedIfNeeded(bytes: Uint8Array): Uint8Array[] {
+  const [first = DOUBLE_QUOTE] = bytes;
+  const hasSeparator = bytes.some((byte) => byte <= SPACE || byte === EQUALS[0]);
+  if (!hasSeparator && first !== DOUBLE_QUOTE && first !== SINGLE_QUOTE) return [bytes];
+  const mark = bytes.includes(DOUBLE_QUOTE) && !bytes.includes(SINGLE_QUOTE) ? SINGLE_QUOTE : DOUBLE_QUOTE;
+  const inner = bytes.includes(mark) ? latin1Bytes(latin1(bytes).replaceAll('"', '""')) : bytes;
+  return [Uint8Array.of(mark), inner, Uint8Array.of(mark)];
+}
+
+function streamElement(key: Uint8Array, id: Uint8Array, fields: RespValue): Element {
+  const parts = pairsIn(fields).flatMap(([name, value]) => [
+    GAP,
+    ...quotedIfNeeded(name),
+    EQUALS,
+    ...quotedIfNeeded(value),
+  ]);
+  const check: Check = {
+    read: ["XRANGE", key, id, id],
+    reply: [[id, fields]],
+    label: named("The entry", id),
+    // An entry cannot change, but a new stream can use its ID.
+    shown: (reply) => (bytesIn(reply).length === 0 ? undefined : "another entry with the same ID"),
+  };
+  return {
+    cells: [latin1(id), timeOfId(latin1(id)), joined(parts.slice(1))],
+    remove: { checks: [check], writes: [["XDEL", key, id]] },
+  };
+}
 
 function streamPages(key: Uint8Array, start: Uint8Array, isDescending = false, rowsMax = PAGE_ROWS): ReadPage<Element> {
   const [name, first, last] = isDescending ? ["XREVRANGE", "+", "-"] : ["XRANGE", "-", "+"];
@@ -247,13 +294,7 @@ function streamPages(key: Uint8Array, start: Uint8Array, isDescending = false, r
     const read = (rows: number, limited: Caller) => limited.call([...range, "COUNT", `${rows + 1}`]);
     const [reply, pageRows] = await readFitting(caller, rowsMax, read);
     const entries = reply as [Uint8Array, RespValue][];
-    const rows = entries.slice(0, pageRows).map(([id, fields]) => {
-      const parts = pairsIn(fields).flatMap(([name, value]) => [GAP, name, EQUALS, value]);
-      return {
-        cells: [latin1(id), timeOfId(latin1(id)), joined(parts.slice(1))],
-        remove: { writes: [["XDEL", key, id]] },
-      };
-    });
+    const rows = entries.slice(0, pageRows).map(([id, fields]) => streamElement(key, id, fields));
     const following = entries[pageRows]?.[0];
     return { rows, next: following && streamPages(key, following, isDescending, pageRows) };
   };

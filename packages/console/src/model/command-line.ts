@@ -1,5 +1,6 @@
 import { RespError, RespMap, RespPush, type RespValue } from "@sherd/client/protocol";
-import { escaped, preview, unescaped, utf8, utf8Bytes } from "./bytes.ts";
+import { splitInline } from "../../../server/src/core/execution/resp/inline.ts";
+import { escaped, preview, utf8, utf8Bytes } from "./bytes.ts";
 
 /** A longer reply is cut off, because the browser would take seconds to lay it out. */
 const LINES_MAX = 2_000;
@@ -7,19 +8,32 @@ const CHARACTERS_MAX = 256 * 1024;
 const STRING_BYTES_MAX = 16 * 1024;
 const TEXT_BYTES_MAX = 1024 * 1024;
 
-/** Splits a line as redis-cli does: double quotes allow escapes, and single quotes allow only `\'`. */
-export function splitLine(line: string): Uint8Array[] {
-  // Only ASCII white space separates words. Other spaces are text.
-  const word = /(?:"((?:[^"\\]|\\.)*)"|'((?:\\'|[^'])*)'|([^ \t-\r"'][^ \t-\r]*))(?:[ \t-\r]+|$)/y;
-  const args: Uint8Array[] = [];
-  word.lastIndex = line.search(/[^ \t-\r]|$/);
-  while (word.lastIndex < line.length) {
-    const [found, double, single, bare = ""] = word.exec(line) ?? [];
-    if (found === undefined) throw new Error("A quotation mark is not closed, or is not followed by a space.");
-    args.push(double === undefined ? utf8Bytes(single?.replaceAll("\\'", "'") ?? bare) : unescaped(double));
-  }
-  return args;
+/** The transcript could not show more commands with their replies. */
+const COMMANDS_MAX = 250;
+
+export interface TypedCommand {
+  readonly line: string;
+  readonly args: readonly Uint8Array[];
 }
+
+/**
+ * Returns one command for each line that is not empty, split as in redis-cli. It throws if any line is invalid, because
+ * the lines after an open quotation mark are probably meant as text.
+ */
+export function commandsIn(text: string): TypedCommand[] {
+  const commands = text.split(/\r\n?|\n/).flatMap((line, at) => {
+    const args = splitInline(utf8Bytes(line));
+    if (args !== undefined) return args.length === 0 ? [] : [{ line, args }];
+    throw new Error(
+      `Nothing was run: a quotation mark in line ${at + 1} is not closed, or is not followed by a space.`,
+    );
+  });
+  if (commands.length > COMMANDS_MAX)
+    throw new Error(`Nothing was run: the console takes ${COMMANDS_MAX} commands at a time. Use redis-cli for more.`);
+  return commands;
+}
+
+export const deletesAllKeys = ({ args: [name] }: TypedCommand): boolean => /^flush(all|db)$/i.test(textOf(name));
 
 /** Returns the line without the passwords in it, for the transcript and the history. */
 export const redacted = (line: string): string =>

@@ -139,36 +139,3 @@ function scanFrom<Row>(scan: Scan<Row>, position: ScanPosition): ReadPage<Row> {
     return { rows, next, ...(cursor !== undefined && cursor !== "0" && { cursor }) };
   };
 }
-
-/** A change of one key. */
-export interface Change {
-  /**
-   * A compare-and-set condition: the change is made only if `read` still returns `reply`. So it never overwrites what
-   * the user has not seen.
-   */
-  readonly guard?: { readonly read: Command; readonly reply: Uint8Array | number | null; readonly otherwise?: string };
-  readonly writes: readonly Command[];
-}
-
-const CHANGED = "Another client has changed this in the meantime, so nothing was saved. Refresh, and try again.";
-
-/** Makes the change atomically. The caller must use a connection for nothing else, and close it afterwards. */
-export async function applyChange(caller: Caller, key: Uint8Array, { guard, writes }: Change): Promise<void> {
-  if (guard === undefined && writes.length === 1) return void (await caller.call(writes[0] as Command));
-  if (guard !== undefined) {
-    await caller.call(["WATCH", key]);
-    const reply = await caller.call(guard.read);
-    const expected = guard.reply;
-    const isSame =
-      reply instanceof Uint8Array && expected instanceof Uint8Array ? bytesEqual(reply, expected) : reply === expected;
-    if (!isSame) throw new Error(guard.otherwise ?? CHANGED);
-  }
-  // Each reply is awaited, because the writes would run one by one if the user may not run MULTI.
-  await caller.call(["MULTI"]);
-  for (const write of writes) await caller.call(write);
-  const replies = (await caller.call(["EXEC"])) as readonly RespValue[] | null;
-  if (replies === null) throw new Error(CHANGED);
-  for (const reply of replies) {
-    if (typeof reply === "object" && reply !== null && "message" in reply) throw new Error(reply.message);
-  }
-}

@@ -5,7 +5,7 @@ import type { Caller } from "./commands.ts";
 import { deletePreviewed, NOTHING_DELETED, previewDeletion } from "./deletion.ts";
 import { keyPages } from "./keys.ts";
 import { patternOf, searchForPrefix } from "./patterns.ts";
-import { offersOf } from "./permissions.ts";
+import { offersOf, whyNotOffered } from "./permissions.ts";
 import { branchesOf, sampleKeys } from "./prefixes.ts";
 
 const callerOf = (reply: (words: string[]) => RespValue): Caller => ({
@@ -115,7 +115,14 @@ test("a bounded sample is scaled to the database, and ids form no branches", asy
 
 test("a change is offered only with all of its commands", () => {
   expect(Object.values(offersOf(["watch", "multi", "exec"], "hash"))).not.toContain(true);
-  expect(offersOf(["hsetex", "hdel"], "hash")).toMatchObject({ edit: false, remove: true });
+  expect(offersOf(["hsetex", "hdel", "unlink"], "hash")).toMatchObject({
+    edit: false,
+    remove: false,
+    deleteMatching: true,
+  });
+  const allowed = ["watch", "multi", "exec", "hset", "hsetex", "expire"];
+  expect(whyNotOffered(allowed, "hash", 1)).toContain("may not run HDEL, UNLINK on this key");
+  expect(whyNotOffered([...allowed, "hdel", "unlink"], "hash", 1)).toBeUndefined();
   expect([1, 2e6].map((bytes) => offersOf(["watch", "multi", "exec", "set"], "string", bytes).edit)).toEqual([
     true,
     false,

@@ -1,5 +1,5 @@
 import { latin1 } from "./bytes.ts";
-import type { Change } from "./commands.ts";
+import type { Change } from "./changes.ts";
 
 /** A text field with more than this becomes too slow to use. */
 export const EDITED_BYTES_MAX: number = 1024 * 1024;

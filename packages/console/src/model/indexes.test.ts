@@ -45,3 +45,22 @@ test("pages of large documents are shorter, and skip no result", async () => {
   const second = await first.next?.(caller);
   expect([first.rows.length, second]).toMatchObject([3, { rows: [{ key: "d", position: 4 }], next: undefined }]);
 });
+
+test.each([
+  ["$.tags[*]", '["a","b,c"]', '["a","b,c"]'],
+  ["$..tag", '["a","b"]', '["a","b"]'],
+  ["$.tags[*]", '["a"]', "a"],
+  ["$.tags[*]", undefined, "a (other values need JSON.GET)"],
+  ["$.tag", undefined, "a"],
+])("a result shows all matches of %s, which are %s", async (source, matches, cell) => {
+  const caller: Caller = {
+    async call([command]) {
+      if (command === "FT.SEARCH") return [1, latin1Bytes("k"), latin1Bytes("1"), ["t", "a"].map(latin1Bytes)];
+      if (matches === undefined) throw new Error("NOPERM no");
+      return latin1Bytes(matches);
+    },
+  };
+  const fields = [{ name: latin1Bytes("t"), source, type: "TAG", options: [] }];
+  const { rows } = await resultPages({ index: latin1Bytes("i"), isJson: true, fields, text: "" })(caller);
+  expect(rows[0]?.cells).toEqual([cell]);
+});

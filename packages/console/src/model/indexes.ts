@@ -1,7 +1,8 @@
 /** The commands that describe and search indexes. */
 import type { RespValue } from "@sherd/client/protocol";
-import { escaped, latin1, preview, utf8Bytes } from "./bytes.ts";
+import { escaped, latin1, preview, unescaped, utf8Bytes } from "./bytes.ts";
 import { bytesIn, type Caller, isDenial, type Page, pairsIn, type ReadPage, readFitting } from "./commands.ts";
+import { childrenOf, rootOf } from "./json-tree.ts";
 import { vectorPreview } from "./vectors.ts";
 
 /** FT.INFO counts an index's documents, so a page has few indexes. */
@@ -115,21 +116,42 @@ function cellOf(value: Uint8Array | undefined, { type, options }: IndexField, is
   return (isBinary ? vectorPreview(value, elementType) : undefined) ?? preview(value, CELL_BYTES);
 }
 
+/** Such a path can match several values, as `$.tags[*]` does. */
+const SEVERAL_MATCHES = /^\$.*([*?,:]|\.\.)/;
+
+/** FT.SEARCH returns only the first match of a path. This returns a cell with all matches, if there are more. */
+async function withAllMatches(caller: Caller, key: Uint8Array, { source }: IndexField, first: string | undefined) {
+  if (!SEVERAL_MATCHES.test(source)) return first;
+  try {
+    const matches = (await caller.call(["JSON.GET", key, unescaped(source)])) as Uint8Array | null;
+    return matches !== null && childrenOf(rootOf(matches), 0).total > 1 ? preview(matches, CELL_BYTES) : first;
+  } catch (error) {
+    if (!isDenial(error)) throw error;
+    return first && `${first} (other values need JSON.GET)`;
+  }
+}
+
 async function readResults(caller: Caller, query: IndexQuery, offset: number): Promise<Page<ResultRow>> {
   const { index, isJson, fields, text } = query;
   const returned = fields.flatMap(({ name }) => [name, "AS", name]);
   const search = ["FT.SEARCH", index, utf8Bytes(text.trim() || "*"), "DIALECT", "2", "WITHSCORES"];
-  const [reply, size] = await readFitting(caller, PAGE_RESULTS, (rows, limited) =>
-    limited.call([...search, "RETURN", `${returned.length}`, ...returned, "LIMIT", `${offset}`, `${rows}`]),
-  );
-  const [count, ...items] = reply as RespValue[];
-  const total = Number(count);
-  const rows = Array.from({ length: items.length / 3 }, (_, at): ResultRow => {
-    const [key, score, content] = items.slice(3 * at, 3 * at + 3) as [Uint8Array, Uint8Array, RespValue];
-    const values = mapIn(content) as ReadonlyMap<string, Uint8Array | null>;
-    const cells = fields.map((field) => cellOf(values.get(latin1(field.name)) ?? undefined, field, isJson));
-    const [label, position] = [preview(key, CELL_BYTES), offset + at + 1];
-    return { key: escaped(key), label, position, total, score: Number(latin1(score)), cells };
+  const [{ total, rows }, size] = await readFitting(caller, PAGE_RESULTS, async (limit, limited) => {
+    const options = ["RETURN", `${returned.length}`, ...returned, "LIMIT", `${offset}`, `${limit}`];
+    const [count, ...items] = (await limited.call([...search, ...options])) as RespValue[];
+    const rowAt = async (at: number): Promise<ResultRow> => {
+      const [key, score, content] = items.slice(3 * at, 3 * at + 3) as [Uint8Array, Uint8Array, RespValue];
+      const values = mapIn(content) as ReadonlyMap<string, Uint8Array | null>;
+      const cells = await Promise.all(
+        fields.map(async (field) => {
+          const first = cellOf(values.get(latin1(field.name)) ?? undefined, field, isJson);
+          return isJson ? withAllMatches(limited, key, field, first) : first;
+        }),
+      );
+      const [label, position] = [preview(key, CELL_BYTES), offset + at + 1];
+      return { key: escaped(key), label, position, total: Number(count), score: Number(latin1(score)), cells };
+    };
+    const found = Array.from({ length: items.length / 3 }, (_, at) => rowAt(at));
+    return { total: Number(count), rows: await Promise.all(found) };
   });
   return { rows, next: offset + size < total ? resultPages(query, offset + size) : undefined };
 }

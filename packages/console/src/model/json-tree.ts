@@ -1,6 +1,7 @@
 /** A JSON document as a tree of slices of its text, and the forms and commands that change one of its values. */
 import { bytesEqual, joined, utf8, utf8Bytes } from "./bytes.ts";
-import { type Caller, type Change, type Command, PAGE_ROWS } from "./commands.ts";
+import type { Change, Check } from "./changes.ts";
+import { type Caller, type Command, PAGE_ROWS } from "./commands.ts";
 import { EDITED_BYTES_MAX, type Form, fieldsOf } from "./forms.ts";
 import { forEachChild, indented, jsonPreview, kindOf } from "./json-text.ts";
 
@@ -62,15 +63,24 @@ export function positionOf({ text }: JsonNode, name: string): number | undefined
  * Within an array, the whole element must be unchanged. Otherwise an insertion by another client could redirect the
  * write to a different element that has the same value at this path.
  */
-function guarded(key: Uint8Array, node: JsonNode, write: Command): Change {
+export function checkOf(key: Uint8Array, node: JsonNode): Check {
   const { path, text } = node.element ?? node;
-  const reply = joined([utf8Bytes("["), text, utf8Bytes("]")]);
-  return { guard: { read: ["JSON.GET", key, path], reply }, writes: [write] };
+  return {
+    read: ["JSON.GET", key, path],
+    reply: joined([utf8Bytes("["), text, utf8Bytes("]")]),
+    label: jsonPreview(utf8Bytes(path)),
+    shown: (matches) => (matches instanceof Uint8Array && matches.length > 2 ? matches.subarray(1, -1) : undefined),
+  };
 }
+
+const guarded = (key: Uint8Array, node: JsonNode, write: Command): Change => ({
+  checks: [checkOf(key, node)],
+  writes: [write],
+});
 
 export const editForm = (key: Uint8Array, node: JsonNode): Form => ({
   fields: fieldsOf({ JSON: indented(node.text, EDITED_BYTES_MAX) ?? node.text }),
-  change: ([json = EMPTY]) => guarded(key, node, ["JSON.SET", key, node.path, json]),
+  change: ([json = EMPTY]) => ({ ...guarded(key, node, ["JSON.SET", key, node.path, json]), onConflict: "overwrite" }),
 });
 
 export function removalOf(key: Uint8Array, root: JsonNode, node: JsonNode): Change {

@@ -35,8 +35,8 @@ test("indentation and children agree with the built-in functions", () => {
 test("a change within an array is guarded by the whole element", () => {
   const root = rootOf(utf8Bytes('[0,{"id":7,"done":false}]'));
   const [element] = childrenOf(root, 1).nodes;
-  expect(removalOf(KEY, root, childrenOf(element!, 1).nodes[0]!)).toEqual({
-    guard: { read: ["JSON.GET", KEY, "$[1]"], reply: utf8Bytes('[{"id":7,"done":false}]') },
+  expect(removalOf(KEY, root, childrenOf(element!, 1).nodes[0]!)).toMatchObject({
+    checks: [{ read: ["JSON.GET", KEY, "$[1]"], reply: utf8Bytes('[{"id":7,"done":false}]') }],
     writes: [["JSON.DEL", KEY, '$[1]["done"]']],
   });
   expect(() => addForm(KEY, element!).change(["id", "8"].map(utf8Bytes))).toThrow("exists already");

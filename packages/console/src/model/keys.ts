@@ -1,9 +1,11 @@
 /** The commands that list keys, describe one, and change a key as a whole or as a string. */
 import { BLOOM_TYPE, newFilterForm } from "./bloom.ts";
 import { latin1, leading } from "./bytes.ts";
+import type { Change, Check } from "./changes.ts";
 import { COLLECTIONS } from "./collections.ts";
 import { type Caller, type Command, isDenial, type ReadPage, scanPages } from "./commands.ts";
 import { type Decoded, decodeValue } from "./decoding.ts";
+import { type Expiry, expiryOf, secondsLeft } from "./expiry.ts";
 import { counted, size } from "./format.ts";
 import { EDITED_BYTES_MAX, type Form, fieldsOf, seconds } from "./forms.ts";
 import { JSON_TYPE, newDocumentForm } from "./json-tree.ts";
@@ -81,30 +83,61 @@ export const keyPages = (search: string, type: string): ReadPage<KeyRow> =>
 export interface KeyFacts {
   /** `none` if the key does not exist. */
   readonly type: string;
-  readonly ttlMs: number | undefined;
+  readonly expiry: Expiry;
   /** The number of bytes or elements. */
   readonly length: number;
 }
 
 export async function describeKey(caller: Caller, key: Uint8Array): Promise<KeyFacts> {
-  const [type, ttlMs] = (await Promise.all([caller.call(["TYPE", key]), caller.call(["PTTL", key])])) as [
-    string,
-    number,
-  ];
+  const read = ["PEXPIRETIME", key];
+  const commands = [["TYPE", key], read, ["PTTL", key]];
+  const [type, time, ttlMs] = (await Promise.all(commands.map((one) => caller.call(one)))) as [string, number, number];
+  const expiry = expiryOf(Number(ttlMs), "The TTL", read, time);
   const measure = KEY_TYPES.get(type)?.length;
   const length = measure === undefined ? 0 : Number(await caller.call([...measure, key]));
-  return { type, ttlMs: ttlMs < 0 ? undefined : Number(ttlMs), length };
+  return { type, expiry, length };
 }
 
-export function describeLength({ type, length }: KeyFacts): string {
+export function describeLength({ type, length }: Pick<KeyFacts, "type" | "length">): string {
   const element = KEY_TYPES.get(type)?.element;
   return element ? counted(length, ...element) : size(length);
 }
 
-export const ttlForm = (key: Uint8Array, { ttlMs }: KeyFacts): Form => ({
-  fields: fieldsOf({ "TTL in seconds": ttlMs === undefined ? "" : `${Math.ceil(ttlMs / 1_000)}` }),
-  change: ([ttl = EMPTY]) => ({ writes: [ttl.length === 0 ? ["PERSIST", key] : ["EXPIRE", key, seconds(ttl)]] }),
+const typeCheck = (key: Uint8Array, type: string): Check => ({
+  read: ["TYPE", key],
+  reply: type,
+  label: "The key",
+  shown: (found) => (found === "none" ? undefined : `a ${typeLabel(found as string)}`),
 });
+
+/** A change of the whole key checks its facts, and with `shown` the part of its value that the user sees. */
+function changeOfKey(key: Uint8Array, facts: KeyFacts, shown: readonly Check[], write: Command): Change {
+  const { type, length, expiry } = facts;
+  const measure = KEY_TYPES.get(type)?.length;
+  const lengthCheck = measure && {
+    read: [...measure, key],
+    reply: length,
+    label: "The size",
+    shown: (found: unknown) => describeLength({ type, length: Number(found) }),
+  };
+  const checks = [typeCheck(key, type), expiry.check, ...shown, ...(lengthCheck ? [lengthCheck] : [])];
+  return { checks, writes: [write], onConflict: "force" };
+}
+
+export const removalOfKey = (key: Uint8Array, facts: KeyFacts, shown: readonly Check[]): Change =>
+  changeOfKey(key, facts, shown, ["UNLINK", key]);
+
+export function ttlForm(key: Uint8Array, facts: KeyFacts, shown: readonly Check[]): Form {
+  const shownTtl = secondsLeft(facts.expiry);
+  return {
+    fields: fieldsOf({ "TTL in seconds": shownTtl }),
+    change([ttl = EMPTY]) {
+      // The TTL runs on while the form is open, so writing the same number would extend it.
+      if (latin1(ttl) === shownTtl) return { checks: [typeCheck(key, facts.type), facts.expiry.check], writes: [] };
+      return changeOfKey(key, facts, shown, ttl.length === 0 ? ["PERSIST", key] : ["EXPIRE", key, seconds(ttl)]);
+    },
+  };
+}
 
 /** The form that creates a key has the name as its first field. */
 export function newKeyForm(type: string): Form {
@@ -112,7 +145,7 @@ export function newKeyForm(type: string): Form {
   return {
     fields: [...fieldsOf({ Key: EMPTY }), ...rest(EMPTY).fields],
     change: ([key = EMPTY, ...values]) => ({
-      guard: { read: ["EXISTS", key], reply: 0, otherwise: "This key exists already." },
+      checks: [{ read: ["EXISTS", key], reply: 0, label: "The key", otherwise: "This key exists already." }],
       writes: rest(key).change(values).writes,
     }),
   };
@@ -126,6 +159,8 @@ export interface StringPart {
   /** The whole string, if it has a known format and is short enough to be edited as a whole. */
   readonly decoded: Decoded | undefined;
   readonly edit: Form;
+  /** Fails if the part has changed. */
+  readonly check: Check;
 }
 
 /** Each page has one part. A string of up to EDITED_BYTES_MAX is edited as a whole, and a longer one part by part. */
@@ -142,20 +177,21 @@ export function stringPages(key: Uint8Array, start: string): ReadPage<StringPart
     const rest = isShort ? reply.subarray(offset) : reply;
     const bytes = leading(rest, STRING_PAGE_BYTES);
     const isLast = rest.length === bytes.length;
+    const check = { read, reply, label: isShort ? "The value" : "This part of the value" };
+    const guarded = { checks: [typeCheck(key, "string"), check], onConflict: "overwrite" } as const;
     const edit: Form = {
       fields: fieldsOf({ Value: isShort ? reply : bytes }),
       change([next = EMPTY]) {
-        const guard = { read, reply };
-        if (isShort) return { guard, writes: [["SET", key, next, "KEEPTTL"]] };
+        if (isShort) return { ...guarded, writes: [["SET", key, next, "KEEPTTL"]] };
         if (next.length < bytes.length || (next.length > bytes.length && !isLast)) {
           throw new Error(`This part of a long string must keep its ${bytes.length} bytes, but has ${next.length}.`);
         }
-        return { guard, writes: [["SETRANGE", key, `${offset}`, next]] };
+        return { ...guarded, writes: [["SETRANGE", key, `${offset}`, next]] };
       },
     };
     const decoded = isShort ? await decodeValue(reply) : undefined;
     return {
-      rows: [{ offset, bytes, decoded, edit }],
+      rows: [{ offset, bytes, decoded, edit, check }],
       next: isLast ? undefined : stringPages(key, `${offset + bytes.length}`),
     };
   };

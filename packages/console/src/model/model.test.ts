@@ -13,18 +13,12 @@ import {
   utf8Bytes,
 } from "./bytes.ts";
 import { COLLECTIONS } from "./collections.ts";
-import { complete, redacted, replyText, splitLine, withLastWord } from "./command-line.ts";
-import {
-  applyChange,
-  type Caller,
-  type Command,
-  type Page,
-  type ReadPage,
-  ReplyTooLarge,
-  scanPages,
-} from "./commands.ts";
+import { commandsIn, complete, deletesAllKeys, redacted, replyText, withLastWord } from "./command-line.ts";
+import { type Caller, type Command, type Page, type ReadPage, ReplyTooLarge, scanPages } from "./commands.ts";
 import { stringPages } from "./keys.ts";
 import { combined, extended, fittingPeriodMs, NO_SERIES } from "./series.ts";
+
+const wordsIn = (text: string): string[][] => commandsIn(text).map(({ args }) => args.map(utf8));
 
 const anyBytes = fc.oneof(
   fc.uint8Array({ maxLength: 40 }),
@@ -37,7 +31,7 @@ test("any bytes return from their escaped form, their plain form and a printed r
     fc.property(anyBytes, (bytes) => {
       expect(unescaped(escaped(bytes))).toEqual(bytes);
       expect(spelledOut(escaped(bytes)).replaceAll(" ", "")).not.toMatch(/[\p{C}\p{Z}]/u);
-      expect(splitLine(replyText(bytes))).toEqual([bytes]);
+      expect(commandsIn(replyText(bytes))[0]?.args).toEqual([bytes]);
       const plain = plainText(bytes);
       if (plain !== undefined) expect(utf8Bytes(plain)).toEqual(bytes);
     }),
@@ -52,15 +46,40 @@ test("any bytes return from their escaped form, their plain form and a printed r
   expect(latin1(prefixPattern(utf8Bytes("a*[b]")))).toBe("a\\*\\[b\\]*");
 });
 
-test("a line is split and a reply is printed as in redis-cli, and passwords are not kept", () => {
-  expect(splitLine(` set  "a b\\n" 'it\\'s \\n' {"x":1} "" `).map(utf8)).toEqual([
-    "set",
-    "a b\n",
-    "it's \\n",
-    '{"x":1}',
-    "",
-  ]);
-  for (const line of ['get "a', 'get "a"b']) expect(() => splitLine(line)).toThrow("quotation mark");
+test.each([
+  [String.raw` set  "a b\n" 'it\'s \n' "" `, [["set", "a b\n", String.raw`it's \n`, ""]]],
+  [String.raw`echo name="John Doe" "it\'s" "\a\q"`, [["echo", "name=John Doe", "it's", "\x07q"]]],
+  [
+    "DEL tmp\nGET keepme",
+    [
+      ["DEL", "tmp"],
+      ["GET", "keepme"],
+    ],
+  ],
+  ["a\r\n \r\nb\rc\n", [["a"], ["b"], ["c"]]],
+])("the input %j is split as in redis-cli", (text, commands) => expect(wordsIn(text)).toEqual(commands));
+
+test("an input with an invalid line has no commands, and FLUSHALL is recognized in any line and spelling", () => {
+  for (const line of ['get "a', 'get "a"b', 'set a "b\ndel c\n"', 'set a {"x":1}'])
+    expect(() => commandsIn(`ping\n${line}`)).toThrow("quotation mark in line 2");
+  expect(() => commandsIn("ping\n".repeat(251))).toThrow("250 commands");
+  expect(commandsIn('get flushall\nflush"all"\n"\\x46LUSHDB" async').map(deletesAllKeys)).toEqual([false, true, true]);
+});
+
+test("different entries of a stream look different", async () => {
+  const shown = async (fields: string[]): Promise<string> => {
+    const caller = callerOf(() => [[utf8Bytes("1-1"), fields.map(utf8Bytes)]]);
+    const { rows } = await COLLECTIONS.get("stream")!.searches["Start at ID"]!(utf8Bytes("s"), utf8Bytes(""))(caller);
+    return utf8(rows[0]!.cells[2] as Uint8Array);
+  };
+  expect(await shown(["a", "1", "b", "x=y  c=3"])).toBe('a=1  b="x=y  c=3"');
+  expect(await shown(["a", "1", "b", "x=y", "c", "3"])).toBe('a=1  b="x=y"  c=3');
+  expect(await shown(["a=b", "", "j", '{"a":1}', "k", '{"a": 1}', "l", `'"  m="`])).toBe(
+    `"a=b"=""  j={"a":1}  k='{"a": 1}'  l="'""  m="""`,
+  );
+});
+
+test("a reply is printed as in redis-cli, and passwords are not kept", () => {
   expect(replyText([1, [null, new RespError("ERR x")], []])).toBe(
     "1) (integer) 1\n2) 1) (nil)\n   2) (error) ERR x\n3) (empty array)",
   );
@@ -160,20 +179,6 @@ test("the pages of a string split no character, and any of them edits the whole 
   const parts = (await allPages(caller, stringPages(latin1Bytes("s"), ""))).flat();
   expect(parts.map(({ bytes }) => plainText(bytes)?.length)).toEqual([21_845, 8_155]);
   expect(parts[1]?.edit.fields[0]?.value).toEqual(value);
-});
-
-test("a change is not made if its guard fails, and a failure within it is reported", async () => {
-  const change = { guard: { read: ["GET", "a"], reply: utf8Bytes("old") }, writes: [["SET", "a", "new"]] };
-  const run = (value: string, exec: RespValue) => {
-    const caller = callerOf(([name]) => (name === "GET" ? utf8Bytes(value) : name === "EXEC" ? exec : "OK"));
-    return { sent: caller.sent, done: applyChange(caller, utf8Bytes("a"), change) };
-  };
-  const stale = run("other", ["OK"]);
-  await expect(stale.done).rejects.toThrow("Another client");
-  expect(stale.sent).toEqual(["WATCH", "GET"]);
-  await expect(run("old", null).done).rejects.toThrow("Another client");
-  await expect(run("old", [new RespError("OOM")]).done).rejects.toThrow("OOM");
-  await expect(run("old", ["OK"]).done).resolves.toBeUndefined();
 });
 
 test("the samples of a node that is gone stay, and its return fetches what was missed", () => {

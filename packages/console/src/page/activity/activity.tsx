@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import type { ClusterView, CollectedReports, Topic } from "../../model/api.ts";
 import { escaped, latin1Bytes } from "../../model/bytes.ts";
+import { clientRowsOf } from "../../model/clients.ts";
 import { clock, count, duration, latency, rate, sum } from "../../model/format.ts";
 import { type Loaded, linkToKey, useReports, useSeries } from "../common/hooks.ts";
 import { Marked } from "../common/marked.tsx";
@@ -11,6 +12,8 @@ const POLL_MS = 2_000;
 const ROWS_MAX = 100;
 
 const shown = (text: string): string => escaped(latin1Bytes(text));
+const shownWord = (arg: string): string =>
+  /^[^ "']+$/.test(arg) ? shown(arg) : `"${shown(arg).replaceAll('"', '\\"')}"`;
 
 export function Activity({ cluster }: { readonly cluster: ClusterView | undefined }) {
   const load = useSeries("load");
@@ -110,30 +113,32 @@ function SlowCommands() {
   const rows = entries
     .sort((left, right) => right.atMs - left.atMs)
     .slice(0, ROWS_MAX)
-    .map(({ node, id, atMs, durationUs, args, address }) => (
+    .map(({ node, id, atMs, durationUs, args, address, name }) => (
       <tr key={`${node} ${id}`}>
-        <td class="mono wide" title={args.map(shown).join(" ")}>
-          {args.map(shown).join(" ")}
+        <td class="mono wide" title={args.map(shownWord).join(" ")}>
+          {args.map(shownWord).join(" ")}
         </td>
-        <td title={`from ${address}`}>{node}</td>
+        <td>
+          {name && <div class="client">{name}</div>}
+          <div class="mono muted">{address}</div>
+        </td>
+        <td>{node}</td>
         <td title={new Date(atMs).toLocaleString()}>{clock(atMs)}</td>
         <td class="number">{latency(durationUs)}</td>
       </tr>
     ));
-  const columns = ["Command", "Node", "Time", ">Duration"];
+  const columns = ["Command", "Client", "Node", "Time", ">Duration"];
   const empty = "The slow logs are empty.";
-  return <List title="Slow commands" minor={[2]} note="newest first" {...{ loaded, columns, empty, rows }} />;
+  return <List title="Slow commands" minor={[3, 4]} note="newest first" {...{ loaded, columns, empty, rows }} />;
 }
 
 function Clients() {
   const loaded = useReports("clients", POLL_MS);
   const reports = loaded.value?.reports ?? [];
-  const rows = reports
-    .flatMap(({ node, report }) => report.rows.map((one) => ({ ...one, node })))
-    .sort((left, right) => right.commands - left.commands)
+  const rows = clientRowsOf(reports)
     .slice(0, ROWS_MAX)
     .map((client) => (
-      <tr key={`${client.node} ${client.id}`}>
+      <tr key={client.key}>
         <td class="mono">{client.address}</td>
         <td>{client.node}</td>
         <td>

@@ -42,13 +42,15 @@ const COLUMNS = [
   ">Actions",
 ];
 
+const NO_ACTIONS = "Actions are hidden, because your user may not run their commands, such as CLUSTER DRAIN-NODE.";
+
 function Nodes({ cluster }: Props) {
-  const { actions } = useSignedIn().session;
+  const { actions, refusals } = useSignedIn().session;
   const offeredFor = (member: NodeSummary) => actionsOn(member).filter((action) => actions.includes(`${action}-node`));
   const mayAct = cluster.nodes.some((member) => offeredFor(member).length > 0);
   const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
   return (
-    <Card title="Nodes">
+    <Card title="Nodes" note={actions.length === 0 && (refusals.commands ?? NO_ACTIONS)}>
       <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8, 9, 10, 11, 12]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
         {cluster.nodes.map((member) => {
           const { id, name, state, leaving, addresses, zone } = member;

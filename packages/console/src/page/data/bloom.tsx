@@ -8,15 +8,16 @@ import type { ValueProps } from "./values.tsx";
 
 export function BloomValue({ database, keyBytes, version, editor }: ValueProps) {
   const [item, setItem] = useState("");
+  const [runs, setRuns] = useState(0);
   const info = useLoad(() => describeFilter(database, keyBytes), [version]);
   const check = useLoad(
     async () => (item === "" ? undefined : database.call(["BF.EXISTS", keyBytes, unescaped(item)])),
-    [item, version],
+    [item, version, runs],
   );
   return (
     <>
       <div class="filters">
-        <Search label="Check an item" onSearch={setItem} />
+        <Search label="Check an item" onSearch={setItem} onRepeat={() => setRuns(runs + 1)} />
         {editor.offers.add && (
           <button type="button" onClick={() => editor.edit("New item", addItemForm(keyBytes))}>
             Add item

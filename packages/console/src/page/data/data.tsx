@@ -73,12 +73,13 @@ function describeNoKeys(search: string, hasMore: boolean): string {
 function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
   const [search, setSearch] = useState("");
   const [type, setType] = useState("");
+  const [runs, setRuns] = useState(0);
   const [asked, setAsked] = useState<"new" | "prefixes" | "delete">();
   const close = (): void => setAsked(undefined);
   const { node } = useSignedIn();
-  const { value: allowed = [], error } = useLoad(() => node.allowedCommands(), [version]);
-  const types = TYPES.filter((one) => offersOf(allowed, one).create);
-  const first = useMemo(() => keyPages(search, type), [database, search, type]);
+  const { value: allowed, error } = useLoad(() => node.allowedCommands(), [version]);
+  const types = TYPES.filter((one) => offersOf(allowed ?? [], one).create);
+  const first = useMemo(() => keyPages(search, type), [database, search, type, runs]);
   // The list has its own connection, so that a value does not wait behind a search.
   const pages = usePages(useDatabase(database.number), first, version, true);
   const rows = pages.value?.rows;
@@ -96,9 +97,9 @@ function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
     ),
   ];
   return (
-    <Card title="Keys" tools={tools}>
+    <Card title="Keys" note={allowed && types.length === 0 && "your user may not create keys"} tools={tools}>
       <div class="filters">
-        <Search label="Key prefix or pattern" text={search} onSearch={setSearch} />
+        <Search label="Key prefix or pattern" text={search} onSearch={setSearch} onRepeat={() => setRuns(runs + 1)} />
         <Filters {...{ database, cluster, type, setType }} />
       </div>
       <Failure error={pages.error ?? error} />
@@ -112,7 +113,7 @@ function Keys({ database, cluster, selected, version, refresh }: KeysProps) {
           Stop searching
         </button>
       )}
-      {search !== "" && offersOf(allowed).deleteKey && (
+      {search !== "" && offersOf(allowed ?? []).deleteMatching && (
         <button type="button" onClick={() => setAsked("delete")}>
           Delete matching keys
         </button>

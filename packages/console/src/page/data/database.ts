@@ -1,6 +1,7 @@
 import type { RespValue } from "@sherd/client/protocol";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { applyChange, type Caller, type Change, type Command, type Page, type ReadPage } from "../../model/commands.ts";
+import { applyChange, type Change } from "../../model/changes.ts";
+import type { Caller, Command, Page, ReadPage } from "../../model/commands.ts";
 import { type Loaded, useLoad, useSignedIn } from "../common/hooks.ts";
 import type { Connection, NodeAccess } from "../common/node.ts";
 
@@ -22,8 +23,8 @@ export class Database implements Caller {
     return (await this.#connection).call(command, replyBytesMax);
   }
 
-  change(key: Uint8Array, change: Change): Promise<void> {
-    return this.#node.withConnection(this.number, (caller) => applyChange(caller, key, change));
+  change(key: Uint8Array, change: Change, mayRunScripts = false): Promise<void> {
+    return this.#node.withConnection(this.number, (caller) => applyChange(caller, key, change, mayRunScripts));
   }
 
   close(): void {

@@ -11,7 +11,10 @@ interface Props {
   readonly fields: readonly Field[];
   onSave(values: readonly Uint8Array[]): Promise<void>;
   onClose(): void;
+  readonly action?: string;
+  /** These come before and after the fields. */
   readonly children?: ComponentChildren;
+  readonly below?: ComponentChildren;
 }
 
 /** The text of each field by its label. */
@@ -54,7 +57,7 @@ export function FormDialog(props: Props) {
 /**
  * Edits bytes as plain text or with escapes. Switching between the two converts the text, and never changes the bytes.
  */
-function Editor({ title, fields, onSave, onClose, children }: Props) {
+function Editor({ title, fields, onSave, onClose, action = "Save", children, below }: Props) {
   const [{ hasEscapes, byLabel }, setTexts] = useState(() => textsOf(fields, false));
   const [error, setError] = useState<Error>();
   const textOf = ({ label, value }: Field): string => byLabel[label] ?? (typeof value === "string" ? value : "");
@@ -73,7 +76,7 @@ function Editor({ title, fields, onSave, onClose, children }: Props) {
   const type = (label: string, text: string): void =>
     setTexts((old) => ({ ...old, byLabel: { ...old.byLabel, [label]: text } }));
   return (
-    <Dialog title={title} action="Save" onConfirm={save} onClose={onClose}>
+    <Dialog title={title} action={action} onConfirm={save} onClose={onClose}>
       {children}
       {fields.map((field) => (
         <label key={field.label}>
@@ -90,6 +93,7 @@ function Editor({ title, fields, onSave, onClose, children }: Props) {
         </label>
       )}
       <Failure error={error} />
+      {below}
     </Dialog>
   );
 }

@@ -6,6 +6,7 @@ import { EDITED_BYTES_MAX } from "../../model/forms.ts";
 import { indented, jsonPreview, kindOf } from "../../model/json-text.ts";
 import {
   addForm,
+  checkOf,
   childrenOf,
   editForm,
   type JsonNode,
@@ -19,7 +20,7 @@ import { Marked } from "../common/marked.tsx";
 import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
 import { useDatabase } from "./database.ts";
 import { Search } from "./search.tsx";
-import type { ValueProps } from "./values.tsx";
+import { useShown, type ValueProps } from "./values.tsx";
 
 /** A document of up to this size starts fully expanded. */
 const EXPANDED_BYTES_MAX = 1_024;
@@ -34,6 +35,7 @@ export function JsonValue({ database, keyBytes, version, editor, length }: Value
     error,
     isLoading,
   } = useLoad(async () => (isWanted ? readDocument(own, keyBytes) : undefined), [version, isWanted]);
+  useShown(editor, { value: root, isLoading }, (node) => [checkOf(keyBytes, node)]);
   if (!isWanted) {
     return (
       <Empty>

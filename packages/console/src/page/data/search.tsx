@@ -7,17 +7,32 @@ interface Props {
   /** The input shows this whenever it changes. */
   readonly text?: string;
   onSearch(text: string): void;
+  /** Enter also calls this if the text is the one that was last reported. */
+  readonly onRepeat?: () => void;
 }
 
 /** An input that reports its text on Enter, and when it is cleared. */
-export function Search({ label, isIdle = false, text, onSearch }: Props) {
+export function Search({ label, isIdle = false, text, onSearch, onRepeat }: Props) {
   const input = useRef<HTMLInputElement>(null);
+  const reported = useRef("");
+  const show = (value: string): void => {
+    reported.current = value;
+    if (input.current !== null) input.current.value = value;
+  };
+  const report = (value: string): void => {
+    reported.current = value;
+    onSearch(value);
+  };
   useEffect(() => {
-    if (isIdle && input.current !== null) input.current.value = "";
+    if (isIdle) show("");
   }, [isIdle]);
   useLayoutEffect(() => {
-    if (text !== undefined && input.current !== null) input.current.value = text;
+    if (text !== undefined) show(text);
   }, [text]);
+  const enter = (value: string): void => {
+    if (value === reported.current) onRepeat?.();
+    report(value);
+  };
   return (
     <input
       ref={input}
@@ -27,9 +42,9 @@ export function Search({ label, isIdle = false, text, onSearch }: Props) {
       placeholder={label}
       spellcheck={false}
       autocapitalize="none"
-      onKeyDown={({ key, currentTarget }) => key === "Enter" && onSearch(currentTarget.value)}
-      onInput={({ currentTarget }) => currentTarget.value === "" && onSearch("")}
-      onChange={({ currentTarget }) => onSearch(currentTarget.value)}
+      onKeyDown={({ key, currentTarget }) => key === "Enter" && enter(currentTarget.value)}
+      onInput={({ currentTarget }) => currentTarget.value === "" && report("")}
+      onChange={({ currentTarget }) => report(currentTarget.value)}
     />
   );
 }

@@ -1,22 +1,26 @@
-import { useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { escaped, leading, PREVIEW_BYTES, plainText, preview, spelledOut, unescaped } from "../../model/bytes.ts";
+import type { Change, Check } from "../../model/changes.ts";
 import type { Collection, Element } from "../../model/collections.ts";
-import type { Change, ReadPage } from "../../model/commands.ts";
+import type { ReadPage } from "../../model/commands.ts";
 import { type Decoded, decodeValue } from "../../model/decoding.ts";
 import { count } from "../../model/format.ts";
 import type { Form } from "../../model/forms.ts";
 import { STRING_PAGE_BYTES, stringPages } from "../../model/keys.ts";
 import type { Offers } from "../../model/permissions.ts";
 import { type PreviewedElement, withPreviews } from "../../model/previews.ts";
-import { useLoad } from "../common/hooks.ts";
+import { type Loaded, useLoad } from "../common/hooks.ts";
 import { Marked } from "../common/marked.tsx";
 import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
+import { Countdown } from "./countdown.tsx";
 import { type Database, type Pages, useDatabase, usePages } from "./database.ts";
 import { Search } from "./search.tsx";
 
 /** Opens the dialogs that change the key, or show a whole element. */
 export interface Editor {
   readonly offers: Offers;
+  /** Gets the checks that fail if the shown part of the value has changed, or undefined while it is loading. */
+  onShown(checks: readonly Check[] | undefined): void;
   edit(title: string, form: Form): void;
   remove(title: string, what: string, change: Change): void;
   show(title: string, parts: readonly (readonly [label: string, bytes: Uint8Array])[]): void;
@@ -29,11 +33,24 @@ export interface ValueProps {
   readonly editor: Editor;
 }
 
+/** Tells the editor what the user sees. */
+export function useShown<Value>(
+  editor: Editor,
+  { value, isLoading }: Loaded<Value> & { readonly isLoading: boolean },
+  checksOf: (value: NonNullable<Value>) => Check[],
+): void {
+  useLayoutEffect(() => {
+    editor.onShown(isLoading ? undefined : value ? checksOf(value) : []);
+    return () => editor.onShown([]);
+  }, [value, isLoading]);
+}
+
 export function StringValue({ database, keyBytes, version, editor, length }: ValueProps & { readonly length: number }) {
   const [start, setStart] = useState("");
   const first = useMemo(() => stringPages(keyBytes, start), [start]);
   const pages = usePages(database, first, version);
   const part = pages.value?.rows[0];
+  useShown(editor, pages, ({ rows }) => rows.map(({ check }) => check));
   const text = useMemo(() => part && { plain: plainText(part.bytes), escaped: escaped(part.bytes) }, [part]);
   const isLong = length > STRING_PAGE_BYTES || start !== "";
   const [isFormatted, setFormatted] = useState(true);
@@ -112,20 +129,16 @@ export function CollectionValue({
 }: ValueProps & { collection: Collection }) {
   const searches = Object.entries(collection.searches);
   const [{ used, text }, setSearch] = useState({ used: 0, text: "" });
+  const [runs, setRuns] = useState(0);
   const [isDescending, setDescending] = useState(false);
   const [isFormatted, setFormatted] = useState(true);
-  const first = useMemo(
-    () =>
-      withPreviews(
-        searches[used]?.[1](keyBytes, unescaped(text), isDescending) as ReadPage<Element>,
-        collection.valueColumn,
-      ),
-    [used, text, isDescending],
-  );
+  const search = () => searches[used]?.[1](keyBytes, unescaped(text), isDescending) as ReadPage<Element>;
+  const first = useMemo(() => withPreviews(search(), collection.valueColumn), [used, text, isDescending, runs]);
   // A page that is too large ends its connection, so the elements do not share one with the list of keys.
   const pages = usePages(useDatabase(database.number), first, version);
   const [one, many] = collection.element;
   const rows = pages.value?.rows ?? [];
+  useShown(editor, pages, (page) => page.rows.flatMap(({ remove }) => remove.checks ?? []));
   return (
     <>
       <div class="filters">
@@ -134,6 +147,7 @@ export function CollectionValue({
             label={label}
             isIdle={text !== "" && at !== used}
             onSearch={(typed) => setSearch({ used: typed === "" ? 0 : at, text: typed })}
+            onRepeat={() => setRuns(runs + 1)}
           />
         ))}
         {collection.isOrdered && <Toggle label="Descending" isOn={isDescending} onChange={setDescending} />}
@@ -192,7 +206,7 @@ interface RowProps {
 }
 
 function Row({
-  element: { cells, edit, remove, decoded },
+  element: { cells, expiresAtMs, edit, remove, decoded },
   collection,
   editor,
   isFirst,
@@ -229,6 +243,7 @@ function Row({
           ) : (
             <Marked text={text} />
           )}
+          {expiresAtMs !== undefined && at === texts.length - 1 && <Countdown atMs={expiresAtMs} />}
         </td>
       ))}
       <td class="actions">
@@ -236,7 +251,7 @@ function Row({
           button("Show", () => editor.show(`The whole ${one}`, parts))}
         {edit &&
           editor.offers.edit &&
-          button("Edit", () => editor.edit(`Edit ${one} ${name}${storedAs(decoded)}`, edit))}
+          button("Edit", () => editor.edit(`Edit ${one} ${name}${storedAs(decoded)}`, edit()))}
         {editor.offers.remove &&
           button("Delete", () => editor.remove(`Delete this ${one}?`, spelledOut(texts.join("  ")), remove))}
       </td>

@@ -1,6 +1,14 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type CommandDoc, complete, docsOf, withLastWord } from "../../model/command-line.ts";
-import { Dialog } from "../common/dialog.tsx";
+import {
+  type CommandDoc,
+  commandsIn,
+  complete,
+  deletesAllKeys,
+  docsOf,
+  type TypedCommand,
+  withLastWord,
+} from "../../model/command-line.ts";
+import { Dialog, type DialogProps } from "../common/dialog.tsx";
 import { useLoad, useSignedIn } from "../common/hooks.ts";
 import { Marked } from "../common/marked.tsx";
 import { Card } from "../common/parts.tsx";
@@ -9,7 +17,8 @@ import { Transcript } from "./transcript.ts";
 const WORDS_SHOWN_MAX = 24;
 /** A position this near to the end of the transcript counts as the end. */
 const END_PIXELS = 24;
-const DELETES_EVERYTHING = /^\s*["']?flush(all|db)\b/i;
+/** The prompt scrolls if it has more lines. */
+const PROMPT_ROWS_MAX = 8;
 
 /** The command line keeps its connection and its transcript while another view is shown. */
 export function Terminal({ isShown }: { readonly isShown: boolean }) {
@@ -23,7 +32,7 @@ export function Terminal({ isShown }: { readonly isShown: boolean }) {
 function TerminalView({ transcript, version }: { readonly transcript: Transcript; readonly version: number }) {
   const { node } = useSignedIn();
   const docs = useLoad(async () => docsOf(await node.withConnection(0, (one) => one.call(["COMMAND", "DOCS"]))), []);
-  const [asked, setAsked] = useState<string>();
+  const [asked, setAsked] = useState<readonly TypedCommand[]>();
   const log = useRef<HTMLDivElement>(null);
   // New messages do not move the transcript while the user has scrolled back.
   const isFollowing = useRef(true);
@@ -34,9 +43,18 @@ function TerminalView({ transcript, version }: { readonly transcript: Transcript
   useLayoutEffect(() => {
     if (isFollowing.current) log.current?.scrollTo(0, log.current.scrollHeight);
   }, [version]);
-  const run = async (line: string): Promise<void> => {
+  const run = async (commands: readonly TypedCommand[]): Promise<void> => void transcript.run(commands);
+  const enter = (text: string): boolean => {
     isFollowing.current = true;
-    void transcript.run(line);
+    try {
+      const commands = commandsIn(text);
+      if (commands.some(deletesAllKeys)) setAsked(commands);
+      else void run(commands);
+      return true;
+    } catch (error) {
+      transcript.showError(error as Error);
+      return false;
+    }
   };
   const tools = [
     <button type="button" class="quiet" onClick={() => transcript.clear()}>
@@ -64,21 +82,24 @@ function TerminalView({ transcript, version }: { readonly transcript: Transcript
         docs={docs.value ?? []}
         hint={docs.error && `There is no completion: ${docs.error.message}`}
         history={transcript.history}
-        onEnter={(line) => (DELETES_EVERYTHING.test(line) ? setAsked(line) : void run(line))}
+        onEnter={enter}
       />
-      {asked !== undefined && (
-        <Dialog
-          title="Delete all keys?"
-          action="Run"
-          isDangerous
-          onConfirm={() => run(asked)}
-          onClose={() => setAsked(undefined)}
-        >
-          <pre>{asked}</pre>
-          <p>This deletes the keys on all nodes, and cannot be undone.</p>
-        </Dialog>
-      )}
+      {asked && <FlushDialog commands={asked} onConfirm={() => run(asked)} onClose={() => setAsked(undefined)} />}
     </Card>
+  );
+}
+
+interface FlushProps extends Pick<DialogProps, "onConfirm" | "onClose"> {
+  readonly commands: readonly TypedCommand[];
+}
+
+function FlushDialog({ commands, ...handlers }: FlushProps) {
+  const lines = commands.filter(deletesAllKeys).map(({ line }) => line);
+  return (
+    <Dialog title="Delete all keys?" action="Run" isDangerous {...handlers}>
+      <pre>{lines.join("\n")}</pre>
+      <p>This deletes the keys on all nodes, and cannot be undone.</p>
+    </Dialog>
   );
 }
 
@@ -86,14 +107,16 @@ interface PromptProps {
   readonly docs: readonly CommandDoc[];
   readonly hint: string | undefined;
   readonly history: readonly string[];
-  onEnter(line: string): void;
+  /** Returns false if the text is invalid. It then stays in the prompt. */
+  onEnter(text: string): boolean;
 }
 
+/** The prompt is a text area, because a browser joins the lines that are pasted into an input. */
 function Prompt({ docs, hint, history, onEnter }: PromptProps) {
   const [line, setLine] = useState("");
   /** How many lines back in the history the prompt is. */
   const [back, setBack] = useState(0);
-  const input = useRef<HTMLInputElement>(null);
+  const input = useRef<HTMLTextAreaElement>(null);
   useEffect(() => input.current?.focus(), []);
   const { words, doc } = complete(line, docs);
   const show = (text: string, linesBack: number): void => {
@@ -105,11 +128,10 @@ function Prompt({ docs, hint, history, onEnter }: PromptProps) {
     const typed = input.current?.value ?? "";
     const [word] = complete(typed, docs).words;
     if (event.isComposing) return;
-    if (event.key === "Enter" && typed.trim() !== "") {
-      onEnter(typed);
-      show("", 0);
+    if (event.key === "Enter") {
+      if (typed.trim() === "" || onEnter(typed)) show("", 0);
     } else if (event.key === "Tab" && !event.shiftKey && word !== undefined) show(withLastWord(typed, word), 0);
-    else if (event.key === "ArrowUp" || event.key === "ArrowDown") {
+    else if ((event.key === "ArrowUp" || event.key === "ArrowDown") && !typed.includes("\n")) {
       const next = Math.max(0, Math.min(history.length, back + (event.key === "ArrowUp" ? 1 : -1)));
       show(history[history.length - next] ?? "", next);
     } else return;
@@ -117,8 +139,10 @@ function Prompt({ docs, hint, history, onEnter }: PromptProps) {
   };
   return (
     <>
-      <input
+      <textarea
         ref={input}
+        rows={Math.min(PROMPT_ROWS_MAX, line.split("\n").length)}
+        wrap="off"
         class="mono prompt"
         aria-label="Command"
         aria-describedby="completion"

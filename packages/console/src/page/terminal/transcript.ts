@@ -1,5 +1,6 @@
 import { RespError, type RespValue } from "@sherd/client/protocol";
-import { redacted, replyText, splitLine } from "../../model/command-line.ts";
+import { redacted, replyText, type TypedCommand } from "../../model/command-line.ts";
+import { counted } from "../../model/format.ts";
 import type { Connection, NodeAccess } from "../common/node.ts";
 
 /** Older lines of the transcript and of the history are dropped. */
@@ -21,7 +22,7 @@ export class Transcript {
   readonly entries: Entry[] = [];
   /** The lines that were entered, oldest first. */
   readonly history: string[] = [];
-  /** The number of commands without a reply. */
+  /** The number of inputs that wait for a reply. */
   waiting = 0;
   readonly #node: NodeAccess;
   readonly #onChange: () => void;
@@ -35,20 +36,31 @@ export class Transcript {
     this.#onChange = onChange;
   }
 
-  async run(line: string): Promise<void> {
-    const shown = redacted(line);
-    if (shown === line && this.history.at(-1) !== line && this.history.push(line) > ENTRIES_MAX) this.history.shift();
-    this.#add("command", shown);
+  /** Runs the commands one after another. They all use one connection, because they may rely on SELECT or MULTI. */
+  async run(commands: readonly TypedCommand[]): Promise<void> {
+    this.#connection ??= this.#open();
+    const connection = this.#connection;
+    let left = commands.length;
     this.waiting += 1;
     try {
-      const command = splitLine(line);
-      this.#connection ??= this.#open();
-      this.#addReply(await (await this.#connection).send(command), line);
+      for (const { line, args } of commands) {
+        left -= 1;
+        const shown = redacted(line);
+        if (shown === line && this.history.at(-1) !== line && this.history.push(line) > ENTRIES_MAX)
+          this.history.shift();
+        this.#add("command", shown);
+        this.#addReply(await (await connection).send(args), line);
+      }
     } catch (error) {
-      this.#add("error", (error as Error).message);
+      this.showError(error as Error);
+      if (left > 0) this.#add("note", `The remaining ${counted(left, "command was", "commands were")} not run.`);
     } finally {
       this.waiting -= 1;
     }
+  }
+
+  showError({ message }: Error): void {
+    this.#add("error", message);
   }
 
   /** Closes the connection, which ends a blocking command, a subscription or a transaction. */

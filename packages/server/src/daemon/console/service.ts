@@ -32,7 +32,7 @@ import type { ReportCollector } from "./report-collector.ts";
 const HELLO = commandsOf("hello")?.[0] as CommandSpec;
 const EVENTS = commandsOf("sherd.events")?.[0] as CommandSpec;
 /** The commands with which the page changes keys. */
-const CHANGING = `watch multi exec unlink expire set setrange hset hsetex hdel rpush lset lrem sadd srem zadd zrem
+const CHANGING = `watch multi exec eval unlink expire set setrange hset hsetex hdel rpush lset lrem sadd srem zadd zrem
   xadd xdel json.set json.del json.arrappend bf.reserve bf.add`
   .split(/\s+/)
   .flatMap((name) => commandsOf(name) ?? []);
