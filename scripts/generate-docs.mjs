@@ -200,7 +200,7 @@ export function errorsPage(catalogue) {
     "| `INDETERMINATE` | The write may or may not take effect. | Read the key to find out, or use a client with [exactly-once writes](../guide/connecting.md#surviving-the-loss-of-a-node). |",
     "| `SESSIONFULL` | A client that uses `SHERD.ONCE` for exactly-once writes has too many unacknowledged replies. Either the write's sequence number is 1,024 or more above the argument `acknowledged-below`, or the stored replies take too many bytes. The message does not say which. | Wait for the replies to earlier writes, then retry with the same number and a higher [`acknowledged-below`](../formats/sessions.md). |",
     "| `READONLY` | The cluster is a standby, or has the setting `read-only`. | Write to the active cluster. |",
-    "| `MISCONF` | A disk is nearly full, so writes that add data are rejected. | Free disk space, or delete keys. |",
+    "| `MISCONF` | The disk of the leader is nearly full and no replica with space can take over, so writes that add data are rejected. | Free disk space, or delete keys. |",
     "| `OOM` | The data exceeds [`max-data-size`](data-size.md), so writes that add data are rejected. | Delete keys, or raise the ceiling. |",
     "",
     "## Error codes",

@@ -1,6 +1,7 @@
 import { latin1Bytes, type NodeId, observeCoverage, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
+import { NEARLY_FULL_BYTES } from "./faults/disk-faults.ts";
 import { replaceMethods, type SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
@@ -31,7 +32,10 @@ test("a leader whose disk is nearly full refuses a forwarded write at once, keep
   scenario.waitUntil("it is written", () => before.reply !== undefined);
   expect(before.reply).toEqual(OK);
   // All disks are affected, so no other node would be a better leader.
-  for (const host of scenario.cluster.hosts) if (host.node !== undefined) host.node.diskFull = true;
+  for (const { disk } of [...scenario.others(leader), leader]) {
+    disk.capacityBytes = disk.usedBytes() + NEARLY_FULL_BYTES;
+    scenario.runFor(2_000);
+  }
   const answers = [ask(other, "set"), ask(other, "del"), ask(other, "set")];
   scenario.runFor(100);
   expect(answers.map(({ reply }) => reply)).toEqual([
@@ -41,7 +45,8 @@ test("a leader whose disk is nearly full refuses a forwarded write at once, keep
   ]);
   scenario.runFor(5_000);
   expect(scenario.leaders()).toEqual([leader]);
-  for (const host of scenario.cluster.hosts) if (host.node !== undefined) host.node.diskFull = false;
+  leader.disk.capacityBytes = Number.POSITIVE_INFINITY;
+  scenario.waitUntil("it has noticed", () => leader.node?.diskFull === false);
   const after = ask(other, "set");
   scenario.runFor(100);
   expect(after.reply).toEqual(OK);

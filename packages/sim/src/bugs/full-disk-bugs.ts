@@ -1,4 +1,5 @@
 import { RowContext } from "sherd/core/execution/state-machine";
+import { FullDiskHandover } from "sherd/core/replication/leadership";
 import { DatabaseSize } from "sherd/core/storage/store";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -16,6 +17,15 @@ export const fullDiskBugs: readonly Bug[] = [
     profile: "full-disks",
     startsNew: true,
     breaks: "replicas apply entries identically",
+  },
+  {
+    name: "misconf-during-handover",
+    what: "a leader with a nearly full disk refuses writes while it hands over to a node with space",
+    make: () => patched(FullDiskHandover, () => ({ holdsWrites: () => false })),
+    profile: "disk",
+    profileChanges: { faults: ["disk full"], share: 1, everyMs: [4_000, 9_000], faultsMsMin: 40_000 },
+    startsNew: true,
+    breaks: "an error has a cause",
   },
   {
     name: "size-not-flushed",

@@ -90,7 +90,7 @@ export class FaultRecord {
     const { group, host } = service;
     if (group === undefined || !this.#memberships.has(group))
       return causes.filter(({ place }) => concerns(place, group));
-    const hosts = new Set(this.#votersDuring(group, service).flat(2));
+    const hosts = new Set(this.votersDuring(group, service).flat(2));
     if (host !== undefined) hosts.add(host);
     return causes.filter(({ place }) => concerns(place, group, hosts));
   }
@@ -117,13 +117,14 @@ export class FaultRecord {
     };
     const groups = service.group === undefined ? [...this.#memberships.keys()] : [service.group];
     const hasQuorum = (group: number): boolean => {
-      const memberships = this.#votersDuring(group, service);
+      const memberships = this.votersDuring(group, service);
       return memberships.length > 0 && hasConnectedQuorum(group, memberships.flat(), places, service.host);
     };
     return groups.length > 0 && groups.every(hasQuorum);
   }
 
-  #votersDuring(group: number, period: Period): Voters[] {
+  /** Returns each configuration that the group had in the period. */
+  votersDuring(group: number, period: Period): Voters[] {
     return (this.#memberships.get(group) ?? []).filter((one) => overlap(one, period)).map(({ voters }) => voters);
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { FaultRecord, type Place } from "../evidence/index.ts";
+import { type CauseKind, FaultRecord, type Place } from "../evidence/index.ts";
 import { judge, needsExcuse, outcomeOf } from "./excuse.ts";
 import type { Circumstances, Incident } from "./incident.ts";
 import { describeNeed, type Need } from "./needs.ts";
@@ -86,6 +86,7 @@ const PLACES: Readonly<Record<Need["at"], readonly [Place, Place?]>> = {
   group: [{ host: "c" }, { host: "x" }],
   node: [{ host: "a" }, { host: "b" }],
   leader: [{ host: "b" }, { host: "c" }],
+  "irreplaceable leader": [{ host: "b" }, { host: "c" }],
   leaders: [
     { host: "b", to: "x" },
     { host: "b", to: "y" },
@@ -130,6 +131,8 @@ describe.each(Object.entries(EXCUSES))("%s", (name, row) => {
   );
   const recordWith = (...cause: Parameters<FaultRecord["add"]>): FaultRecord => {
     const record = healthyRecord();
+    if (cause[0] === "disk full")
+      for (const host of ["a", "c"]) record.add("lags in applying", { host, group: GROUP }, 0);
     record.add(...cause);
     return record;
   };
@@ -195,6 +198,50 @@ describe("an outage", () => {
     expect(isAllowedAfter(record, { host: "x" })).toBe(false);
     expect(isAllowedAfter(record, { host: "c" })).toBe(true);
   });
+});
+
+test.each<[string, boolean, [CauseKind, Place, agoMs?: number][]]>([
+  ["both followers are healthy", false, []],
+  ["one follower is healthy", false, [["disk full", { host: "a" }]]],
+  [
+    "all disks are full",
+    true,
+    [
+      ["disk full", { host: "a" }],
+      ["disk full", { host: "c" }],
+    ],
+  ],
+  [
+    "the follower with space is down",
+    true,
+    [
+      ["disk full", { host: "a" }],
+      ["down", { host: "c" }],
+    ],
+  ],
+  [
+    "it was down long ago",
+    false,
+    [
+      ["disk full", { host: "a" }],
+      ["down", { host: "c" }, 15_000],
+    ],
+  ],
+  [
+    "its disk was slow then",
+    true,
+    [
+      ["disk full", { host: "a" }],
+      ["disk slow", { host: "c" }, 15_000],
+    ],
+  ],
+  ["the leader reaches one follower", false, [["link cut", { host: "b", to: "a" }]]],
+  ["the leader is too slow to hand over", true, [["disk slow", { host: "b" }]]],
+])("MISCONF from a leader with a full disk, if %s, is allowed: %s", (_, isAllowed, causes) => {
+  const record = healthyRecord();
+  record.add("disk full", { host: "b" }, 0);
+  for (const [kind, place, agoMs = 0] of causes) record.add(kind, place, SENT_MS - agoMs, SENT_MS - agoMs);
+  expect(judge({ ...REQUEST, host: "a", error: "MISCONF The disk" }, record).isAllowed).toBe(isAllowed);
 });
 
 describe("a node that closes a connection because it is cut off", () => {

@@ -10,6 +10,7 @@ const PLACES = {
   group: "at the client's node or a voter of the group",
   node: "at the client's node",
   leader: "at the group's leader",
+  "irreplaceable leader": "at the group's leader, with a fault that kept each other voter from taking over",
   leaders: "on a link between the leaders of two of the groups",
   proxy: "at the proxy, its links or its node",
   key: "for the key",
@@ -18,6 +19,10 @@ const PLACES = {
 
 /** A node hears of a new leader within this time. */
 const NEW_LEADER_KNOWN_MS = 1_500;
+/** A node may decline leaderships for this long after its disk was slow. */
+const SLOW_DISK_REMEMBERED_MS = 30_000;
+/** These do not fail their place, but a transfer of the leadership does not start or does not arrive. */
+const HINDERS_TRANSFER: readonly CauseKind[] = ["lags in applying", "clock wrong", "clock drifting", "message lost"];
 
 /** A cause that must be in the record. */
 export interface Need {
@@ -91,6 +96,12 @@ function causesAt(
       return services.flatMap(({ group }) =>
         leadersOf(group, all).flatMap((leader) => all.filter((cause) => isAtLeader(cause, leader))),
       );
+    case "irreplaceable leader":
+      return services.flatMap(({ group }) =>
+        leadersOf(group, all)
+          .filter((leader) => lacksSuccessor(leader, period, record))
+          .flatMap((leader) => all.filter((cause) => isAtLeader(cause, leader))),
+      );
     case "leaders": {
       const leaders = (circumstances.groups ?? [undefined]).flatMap((group) => leadersOf(group, all));
       return all.filter((cause) => {
@@ -125,6 +136,23 @@ const isAtLeader = (cause: Cause, leader: Cause): boolean =>
   cause.place.host === leader.place.host &&
   (cause.place.group ?? leader.place.group) === leader.place.group &&
   overlap(cause, leader);
+
+/** Whether each other voter had a fault, or the leader had one besides its full disk. */
+function lacksSuccessor({ place: { host: leader, group } }: Cause, period: Period, record: FaultRecord): boolean {
+  const earlier = record.during({ ...period, fromMs: period.fromMs - SLOW_DISK_REMEMBERED_MS });
+  const obstacles = [
+    ...record
+      .causesOf({ ...period, group })
+      .filter(({ kind }) => failsItsPlace(kind) || HINDERS_TRANSFER.includes(kind)),
+    ...earlier.filter(({ kind, place }) => (kind === "disk slow" || kind === "disk hung") && place.host !== leader),
+  ].filter(({ kind, place }) => kind !== "disk full" || place.host !== leader);
+  const isHindered = (voter: string): boolean =>
+    voter === leader ||
+    obstacles.some(({ place: { host, to } }) =>
+      to === undefined ? [undefined, leader, voter].includes(host) : host === voter || to === voter,
+    );
+  return record.votersDuring(group as number, period).some((voters) => voters.flat().every(isHindered));
+}
 
 /**
  * Returns what has kept a leader from its quorum or from the client's node. If the record knows no leader, any voter may

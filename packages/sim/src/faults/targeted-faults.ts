@@ -167,7 +167,10 @@ function refuseUntil({ world }: FaultContext, node: Node, untilMs: number): void
     const wasFull = node.diskFull;
     node.diskFull = true;
     leadership.transferAll();
+    // The leader acts as if it had already held writes for as long as it may.
+    leadership.fullDiskHandover.holdsWrites = () => false;
     route(group, request, args);
+    Reflect.deleteProperty(leadership.fullDiskHandover, "holdsWrites");
     // With a full disk, the node could not take over from the next leader that steps down.
     node.diskFull = wasFull;
   };

@@ -415,7 +415,7 @@ export class Node implements NodeApi {
     return this.components.replicas.get(group);
   }
 
-  /** Set by the daemon, which monitors the disk. While it is true, writes that add data are rejected. */
+  /** Set by the daemon, which monitors the disk. While it is true, this node takes no writes that add data as a leader. */
   get diskFull(): boolean {
     return this.components.eligibility.diskFull;
   }

@@ -296,8 +296,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const withPeers = { ...base, hints, upgrade };
   const leadership = wireLeadership(options, withPeers);
   const elections = new Elections({ ...base, leadership });
-  const fullLinks = new FullLinks(withPeers);
-  const saturation = new CoordinatorSaturation({ ...base, upgrade });
+  const [fullLinks, saturation] = [new FullLinks(withPeers), new CoordinatorSaturation({ ...base, upgrade })];
   const coordinator: Coordinator = new Coordinator({
     ...withPeers,
     saturation,
@@ -307,7 +306,8 @@ export function wireNode(options: NodeOptions): NodeComponents {
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     ...coordinatorOptionsOf(options),
   });
-  const routing: Routing = new Routing({ ...withPeers, elections, coordinator, fullLinks }, commandOf, warnings);
+  const forRouting = { ...withPeers, elections, coordinator, fullLinks, fullDiskHandover: leadership.fullDiskHandover };
+  const routing: Routing = new Routing(forRouting, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });
   const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
   const cluster = {

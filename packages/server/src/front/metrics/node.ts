@@ -26,7 +26,7 @@ export const NODE: readonly MetricDefinition[] = [
     // There is no sample until the disk has been checked for the first time.
     collect: ({ node }) => (node.disk.freeBytes === undefined ? [] : one(node.disk.freeBytes)),
   },
-  gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are rejected.", ({ node }) =>
+  gauge("sherd_disk_full", "1 while the disk is nearly full, so that the node gives up its leaderships.", ({ node }) =>
     Number(node.disk.full),
   ),
   {

@@ -19,6 +19,7 @@ export { ClockVotes } from "./clock-votes.ts";
 export { type ClockState, ClusterClock } from "./cluster-clock.ts";
 export { Elections } from "./elections.ts";
 export { ExecutionLoad } from "./execution-load.ts";
+export { FullDiskHandover } from "./full-disk-handover.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export type { Candidate } from "./leader-choice.ts";
 export { LeaderEligibility } from "./leader-eligibility.ts";

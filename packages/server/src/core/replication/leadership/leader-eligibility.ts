@@ -1,4 +1,4 @@
-import { ELECTION_TICKS, type NodeId } from "../../base/index.ts";
+import type { NodeId } from "../../base/index.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 
 /** After a slow disk write, the node gives up leadership for this long. */
@@ -10,7 +10,7 @@ const SLOW_TRANSFER_MS = 5_000;
 export class LeaderEligibility {
   /** True while the node is shutting down. */
   shuttingDown = false;
-  /** True if the disk is nearly full. Shards that this node leads then reject writes that add data. */
+  /** True if the disk is nearly full. Shards that this node leads then hold or reject writes that add data. */
   diskFull = false;
   /** True while the disk is stalled or much slower than the others. */
   diskFaulty = false;
@@ -47,12 +47,12 @@ export class LeaderEligibility {
   }
 
   /** Whether the node must try in this tick to give up all its leaderships. An attempt lasts an election timeout. */
-  takeUrgentTransfer(tick: number, nowMs: number): boolean {
+  takeUrgentTransfer(nowMs: number): boolean {
     // Writes wait on such a node anyway, so it tries in every tick, like a leader that does not serve.
     if (this.diskStalled || this.#clock.isDisputed) return true;
     const isDue = this.diskFaulty && nowMs - this.#transferredMs >= SLOW_TRANSFER_MS;
     if (isDue) this.#transferredMs = nowMs;
-    return isDue || (this.diskFull && tick % ELECTION_TICKS === 0);
+    return isDue;
   }
 
   /** True if the node's leaders serve no writes, or are about to exit. */

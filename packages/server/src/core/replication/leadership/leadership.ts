@@ -11,6 +11,7 @@ import {
 } from "../cluster/index.ts";
 import type { DiskReport, ReturnNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
+import { FullDiskHandover } from "./full-disk-handover.ts";
 import type { LeaderHints } from "./hints.ts";
 import { type Candidate, chooseSuccessor, type LeaderView } from "./leader-choice.ts";
 import type { LeaderEligibility } from "./leader-eligibility.ts";
@@ -69,6 +70,7 @@ interface Failover {
  *   and then hands the leadership over as soon as another voter has its entries.
  */
 export class Leadership {
+  readonly fullDiskHandover: FullDiskHandover;
   readonly #deps: LeadershipDependencies;
   readonly #failovers: Map<GroupId, Failover> = new Map();
   readonly #returning: Map<NodeId, ReturningNode> = new Map();
@@ -79,6 +81,11 @@ export class Leadership {
 
   constructor(deps: LeadershipDependencies) {
     this.#deps = deps;
+    this.fullDiskHandover = new FullDiskHandover({
+      eligibility: deps.eligibility,
+      candidatesOf: (leader) => this.candidatesOf(leader),
+      transfer: (leader) => this.#transferUrgently(leader),
+    });
   }
 
   /**
@@ -155,9 +162,10 @@ export class Leadership {
   /** `count` is the running number of the tick. */
   tick(count: number, nowMs: number): void {
     const { map, replicas, eligibility, traffic } = this.#deps;
-    const isFailing = eligibility.takeUrgentTransfer(count, nowMs);
+    const isFailing = eligibility.takeUrgentTransfer(nowMs);
     for (const replica of replicas.values()) {
       this.#tickFailover(replica);
+      this.fullDiskHandover.tick(replica);
       // A leader that does not serve would step down after an election timeout. A transfer avoids that wait.
       if (replica.role === Role.leader && (isFailing || !replica.serves)) this.#transferUrgently(replica);
       else if (replica.applyLagMs > 0 && replica.leadsWithOldEntries && this.#transfer(replica, "lagging"))
@@ -171,7 +179,7 @@ export class Leadership {
       else this.#answerInvitation(node, returning);
     }
     const checksAll = count % LEADER_BALANCE_TICKS === 0;
-    if (isFailing || !(checksAll || hasWindowEnded)) return;
+    if (isFailing || eligibility.diskFull || !(checksAll || hasWindowEnded)) return;
     for (const replica of replicas.values())
       if (checksAll || this.#isDrawn(replica.group) || this.#lacksIndexes(replica)) this.#balance(replica);
   }

@@ -3,7 +3,14 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { type ErrorReply, type ExceptionHandler } from "../../execution/commands/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
-import type { ClusterClock, Elections, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
+import type {
+  ClusterClock,
+  Elections,
+  FullDiskHandover,
+  LeaderEligibility,
+  LeaderHints,
+  Traffic,
+} from "../leadership/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 import type { Timeouts } from "./timeouts.ts";
@@ -27,6 +34,7 @@ export interface RoutingDependencies {
   /** The replies for the shards that have stopped at a failed command. */
   readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
   readonly eligibility: Pick<LeaderEligibility, "diskFull" | "diskStalled" | "shuttingDown">;
+  readonly fullDiskHandover: Pick<FullDiskHandover, "holdsWrites">;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
   /** See `LoadGuard`. */

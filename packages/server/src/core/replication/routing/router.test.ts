@@ -114,6 +114,7 @@ beforeEach(() => {
     hints,
     timeouts: { pausedMs: () => 0 },
     eligibility,
+    fullDiskHandover: { holdsWrites: () => false },
     clock: { isKnown: true, noteLowerings() {}, mayStepAhead: () => false, isFarAhead: () => false },
     coordinator: { handles: () => false },
     upgrade,

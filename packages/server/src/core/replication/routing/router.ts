@@ -322,7 +322,7 @@ export class Router {
 
   /** Passes the request to the local leader, or rejects it. Returns false if the request has to wait. */
   #submitToLocalLeader(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
-    const { coordinator } = this.#dependencies;
+    const { coordinator, fullDiskHandover } = this.#dependencies;
     const isCoordinated = coordinator.handles(replica.group, request);
     if (!isCoordinated && request.spec !== FINISH) this.#finishes.onRequest(request);
     const canSubmit = isCoordinated
@@ -330,6 +330,8 @@ export class Router {
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
     if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
     if (this.#timeGuard.mustWait(replica, request, args, this.#arrivals.nowMs())) return false;
+    // Scripts wait too, because their entry would say that the disk is full.
+    if (fullDiskHandover.holdsWrites(replica) && request.spec.flags.includes("denyoom")) return false;
     let refusal = leaderErrorFor(replica, request, args, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if

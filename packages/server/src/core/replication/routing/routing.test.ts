@@ -25,6 +25,7 @@ test.each([
     replicas: new Map([[group, { leads: true, stateMachine: { level: LEVEL_2, applied: {} }, requests }]]),
     clock: { isKnown: true, noteLowerings() {}, mayStepAhead: () => false },
     eligibility: {},
+    fullDiskHandover: { holdsWrites: () => false },
     traffic: { countForwarded: () => {} },
     largeRequests: LARGE_REQUEST_LIMITS,
     sessionIdleMs: Number.POSITIVE_INFINITY,
