@@ -27,6 +27,12 @@ export const REDIRECTS_MAX = 5;
  * How long a command that had no effect is retried. This spans several failovers, yet still reports an outage promptly.
  */
 export const RETRY_MS_MAX = 10_000;
+/**
+ * A shard stores a write's reply until the client's next write, and refuses other writes once such replies fill its room.
+ * A reply above this size is therefore acknowledged if no write has followed after this delay.
+ */
+export const UNACKNOWLEDGED_BYTES_MAX: number = 16 * 1024;
+export const ACKNOWLEDGE_DELAY_MS = 20;
 /** Delay before the first retry. The delay doubles with each further retry. */
 export const RETRY_DELAY_MS_MIN = 25;
 /** Maximum delay between retries. */

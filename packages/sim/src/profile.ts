@@ -6,7 +6,12 @@ import {
   type LargeReplyLimits,
   ROW_WORK_BYTES,
 } from "sherd/core/execution/admission";
-import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
+import {
+  CLIENT_SESSION_LIMITS,
+  type ClientSessionLimits,
+  REPLY_ROOM_LIMITS,
+  type ReplyRoomLimits,
+} from "sherd/core/execution/state-machine";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { MOVE_LIMITS, type MoveLimits } from "sherd/core/replication/replica";
 import { FAULT_FREE_REPLY_MS_MAX } from "./checkers/index.ts";
@@ -149,6 +154,7 @@ function forArchive(random: Random, profile: Profile): Profile {
   const {
     sessions: _sessions,
     clientSessions: _clientSessions,
+    replyRoom: _replyRoom,
     escalatedPipelinesMax: _pipelines,
     command: _command,
     paging: _paging,
@@ -206,6 +212,7 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
       ...(kind.pubsub === 1 && random.stream("deliveries").chance(0.6) && { admission: SLICED_DELIVERIES }),
       ...(hasParts && { largeRequests: drawLargeRequests(parts) }),
       ...(retryingClients > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
+      ...(retryingClients > 0 && drawReplyRoom(random.stream("reply room"))),
     },
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
@@ -345,6 +352,13 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
     idleMs: random.between(300, 10_000),
     window: 2 + random.below(20),
   };
+}
+
+/** In half of the runs, a few replies fill the room for those of clients' sessions. */
+function drawReplyRoom(random: Random): { replyRoom?: ReplyRoomLimits } {
+  if (random.chance(0.5)) return {};
+  const [clientBytes, abandonedMs] = [random.pick([100, 1_000]), random.between(300, 3_000)];
+  return { replyRoom: { ...REPLY_ROOM_LIMITS, clientBytes, smallBytes: 100, abandonedMs } };
 }
 
 /** Draws limits that a few rows or seconds reach, where production needs hundreds of rows or hours. */

@@ -2,14 +2,14 @@ import { type Key, textOf } from "../arguments.ts";
 import { Denied, errorFromReply, SessionLimit } from "../call-errors.ts";
 import type { CommandResult } from "../connection.ts";
 import { ClientError } from "../errors.ts";
-import { CALL_TIMEOUT_MS, SESSIONLESS_MS } from "../limits.ts";
+import { ACKNOWLEDGE_DELAY_MS, CALL_TIMEOUT_MS, SESSIONLESS_MS, UNACKNOWLEDGED_BYTES_MAX } from "../limits.ts";
 import { RespError } from "../protocol/index.ts";
 import { type Args, Call } from "./call.ts";
 import { randomBase, Session } from "./session.ts";
 
 export interface SessionEvents {
-  /** Sends the SHERD.OPEN call. It is retried like a read. */
-  readonly send: (opening: Call) => void;
+  /** Sends SHERD.OPEN or an acknowledgement. The call is retried like a read. */
+  readonly send: (call: Call) => void;
   /** Signals that the writes that were waiting for a session can be tried again. */
   readonly onReady: () => void;
   /** Fails the writes that wait for a session. If `key` is given, only the writes with that routing key fail. */
@@ -18,6 +18,11 @@ export interface SessionEvents {
 
 /** The errors of SHERD.OPEN that concern only its key: the key is too long, or the user may not access it. */
 const KEY_REJECTED = /^ERR key is |^NOPERM No permissions to access a key/;
+
+function sizeOf(result: CommandResult): number {
+  if (result instanceof Uint8Array) return result.length;
+  return Array.isArray(result) ? result.reduce((bytes: number, item: CommandResult) => bytes + 1 + sizeOf(item), 0) : 0;
+}
 
 /**
  * Maintains the client's session with one shard, and opens it at the first write. If the server does not support
@@ -29,6 +34,9 @@ export class SessionTracker {
   #key: Key | undefined;
   #opening = false;
   #sessionlessUntilMs = 0;
+  /** The size of the replies that have arrived since the last write that was numbered while no other was in flight. */
+  #unacknowledgedBytes = 0;
+  #isAcknowledgementDue = false;
 
   constructor(events: SessionEvents) {
     this.#events = events;
@@ -43,6 +51,7 @@ export class SessionTracker {
     const session = this.#session;
     if (session !== undefined) {
       if (session.full) return false;
+      if (session.idle) this.#unacknowledgedBytes = 0;
       call.session = session;
       call.sequence = session.nextSequence();
       return true;
@@ -50,6 +59,30 @@ export class SessionTracker {
     if (performance.now() < this.#sessionlessUntilMs) return true;
     if (!this.#opening) this.#open(call.key);
     return false;
+  }
+
+  /** Records that a call has ended, with any result. */
+  complete({ session, sequence, key, slot }: Call, result: CommandResult): void {
+    if (session === undefined) return;
+    session.complete(sequence);
+    if (session !== this.#session) return;
+    this.#unacknowledgedBytes += sizeOf(result);
+    if (this.#isAcknowledgementDue || !session.idle || this.#unacknowledgedBytes <= UNACKNOWLEDGED_BYTES_MAX) return;
+    this.#isAcknowledgementDue = true;
+    setTimeout(() => this.#acknowledge(key, slot), ACKNOWLEDGE_DELAY_MS).unref();
+  }
+
+  /** Uses up the next number with a write that changes nothing, which acknowledges all replies. */
+  #acknowledge(key: Key, slot: number): void {
+    const session = this.#session;
+    this.#isAcknowledgementDue = false;
+    if (session?.idle !== true || this.#unacknowledgedBytes <= UNACKNOWLEDGED_BYTES_MAX) return;
+    this.#unacknowledgedBytes = 0;
+    const sequence = session.nextSequence();
+    session.complete(sequence);
+    const args = ["SHERD.CANCELSLOT", String(slot), session.id, String(sequence)];
+    // If this fails, the shard drops the replies by itself when it needs their room.
+    this.#events.send(new Call({ key, args, writes: false }, CALL_TIMEOUT_MS, () => {}));
   }
 
   /** Discards a session that the shard no longer knows. The next write opens a new one. */

@@ -33,6 +33,11 @@ export class Session {
     return this.#next - this.#lowest >= SESSION_WINDOW;
   }
 
+  /** All writes have completed. */
+  get idle(): boolean {
+    return this.#lowest === this.#next;
+  }
+
   /** All writes below this number have completed. The shard may discard their replies, and rejects late duplicates. */
   get ackedBelow(): number {
     return this.base + this.#lowest;

@@ -78,3 +78,22 @@ test("SESSIONUNKNOWN makes the client fetch the slot map, because the shard may 
   client = await connect({ addresses: [`127.0.0.1:${server.port}`], timeoutMs: 2_000 });
   expect(await client.increment("n")).toBe(1);
 });
+
+test("a large reply is acknowledged although no write follows, and a small one is not", async () => {
+  const numbered: string[][] = [];
+  const server: FakeServer = await serve(([name = "", ...args]) => {
+    if (name === "CLUSTER") return slotsReply([0, 16_383, server.port]);
+    if (name === "SHERD.OPEN") return integer(7);
+    if (name === "COMMAND") return "*1\r\n*6\r\n$4\r\nlpop\r\n:-2\r\n*1\r\n+write\r\n:1\r\n:1\r\n:1\r\n";
+    if (name === "SHERD.ONCE" || name === "SHERD.CANCELSLOT") numbered.push([name, ...args]);
+    return args.includes("large") ? `$20000\r\n${"j".repeat(20_000)}\r\n` : integer(1);
+  });
+  client = await connect({ addresses: [`127.0.0.1:${server.port}`] });
+  await client.increment("small");
+  await client.command(["LPOP", "large"]);
+  await expect.poll(() => numbered.length).toBe(3);
+  const next = String(Number(numbered[1]?.[2]) + 1);
+  expect(numbered[2]).toEqual(["SHERD.CANCELSLOT", expect.any(String), "7", next]);
+  await client.increment("small");
+  expect(numbered[3]?.slice(1, 4)).toEqual(["7", String(Number(next) + 1), String(Number(next) + 1)]);
+});

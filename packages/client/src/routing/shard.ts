@@ -84,7 +84,7 @@ export class Shard implements CallOwner {
     this.#sessions = new SessionTracker({
       send: (call) => {
         call.owner = this;
-        this.#send(call);
+        if (!router.closed) this.#send(call);
       },
       onReady: () => this.#sendQueued(),
       failWrites: (error, key) => {
@@ -369,7 +369,7 @@ export class Shard implements CallOwner {
     call.finished = true;
     this.#inflight.delete(call);
     if (this.#probe === call) this.#probe = undefined;
-    call.session?.complete(call.sequence);
+    this.#sessions.complete(call, result);
     this.#router.finished(call);
     const isFailure = result instanceof ClientError || result instanceof RespError;
     call.done(isFailure && call.inDoubt ? call.finalError(result, call.context) : result);

@@ -1,3 +1,5 @@
+import { ABORTED } from "sherd/core/execution/commands";
+import { CommandRunner } from "sherd/core/execution/state-machine";
 import { UniqueNumbers } from "sherd/core/node";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -148,6 +150,20 @@ export const sessionBugs: readonly Bug[] = [
     make: () => clientSequenceDropped,
     profile: "repeats",
     breaks: "linearizability",
+  },
+  {
+    name: "refused-write-has-run",
+    what: "a write takes effect although it is refused for lack of room for its reply",
+    make: () =>
+      patched(CommandRunner, ({ run }) => ({
+        run(spec, command, index, position, replyBytesMax) {
+          const reply = run.call(this, spec, command, index, position);
+          if (reply === ABORTED || replyBytesMax === undefined) return reply;
+          return this.checkReplySize(spec, command, command.slot, 0) ?? reply;
+        },
+      })),
+    profile: "repeats",
+    breaks: ["each command of a session takes effect once", "linearizability"],
   },
   {
     name: "replies-lost",

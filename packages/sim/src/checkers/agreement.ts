@@ -70,11 +70,11 @@ export class Agreement {
   constructor(
     world: World,
     firstOwnerOf: (slot: Slot) => GroupId,
-    limits: Pick<ShardLimits, "sessions" | "clientSessions"> = {},
+    limits: Pick<ShardLimits, "sessions" | "clientSessions" | "replyRoom"> = {},
   ) {
     this.#world = world;
     this.handovers = new Handovers(firstOwnerOf, () => world.moment());
-    this.sessions = new SessionTable(limits.sessions, limits.clientSessions);
+    this.sessions = new SessionTable(limits.sessions, limits.clientSessions, limits.replyRoom !== undefined);
     this.sessions.twoPhase.onDecided = (batch) => this.handovers.decided(batch);
   }
 

@@ -77,6 +77,8 @@ interface Group {
   readonly limits: SessionLimits;
   readonly sessions: Map<number, Session>;
   readonly clients: ClientSessionModel;
+  /** A write in a client's session may be refused for the size of its reply, which the log does not show. */
+  readonly hasSmallRoom: boolean;
   /** The client commands of each entry, in order, by entry index. */
   readonly commands: Map<number, readonly Logged[]>;
   /** The pipeline ids of the commands that were escalated to the coordinator. */
@@ -123,10 +125,16 @@ export class SessionTable {
   readonly twoPhase: TwoPhaseModel = new TwoPhaseModel();
   readonly #limits: SessionLimits;
   readonly #clientLimits: ClientSessionLimits;
+  readonly #hasSmallRoom: boolean;
 
-  constructor(limits: SessionLimits = SESSION_LIMITS, clientLimits: ClientSessionLimits = CLIENT_SESSION_LIMITS) {
+  constructor(
+    limits: SessionLimits = SESSION_LIMITS,
+    clientLimits: ClientSessionLimits = CLIENT_SESSION_LIMITS,
+    hasSmallRoom = false,
+  ) {
     this.#limits = limits;
     this.#clientLimits = clientLimits;
+    this.#hasSmallRoom = hasSmallRoom;
   }
 
   /** Records a committed entry. Any entry other than the group's next one was already reported, and is ignored. */
@@ -219,6 +227,7 @@ export class SessionTable {
         versions: new VersionModel(this.firstLevels.get(id) ?? LEVEL_1),
         sessions: new Map(),
         clients: new ClientSessionModel(this.#clientLimits),
+        hasSmallRoom: this.#hasSmallRoom,
         commands: new Map(),
         escalated: new Set(),
         lsnOfNumber: new Map(),
@@ -244,17 +253,22 @@ export class SessionTable {
  * taken its number.
  */
 function mustRun(
-  { escalated, sharesSessions, movesSlots }: Group,
+  { escalated, sharesSessions, movesSlots, hasSmallRoom }: Group,
   { isDue, mayBeDropped, pipelineId, number }: Logged,
 ): boolean {
   if (!isDue || movesSlots || mayBeDropped || (pipelineId !== NO_PIPELINE && escalated.has(pipelineId))) return false;
+  if (hasSmallRoom && number !== undefined) return false;
   return !sharesSessions || (pipelineId === NO_PIPELINE && number === undefined);
 }
 
 /** A command that was escalated to the coordinator has not taken its number, so a retry may run, but only one. */
-function mayRun({ escalated, sharesSessions, lsnOfNumber }: Group, { isDue, number }: Logged, lsn: Lsn): boolean {
+function mayRun(
+  { escalated, sharesSessions, lsnOfNumber, hasSmallRoom }: Group,
+  { isDue, number }: Logged,
+  lsn: Lsn,
+): boolean {
   if (number === undefined) return isDue;
-  return (isDue || sharesSessions || escalated.size > 0) && (lsnOfNumber.get(number) ?? lsn) >= lsn;
+  return (isDue || sharesSessions || hasSmallRoom || escalated.size > 0) && (lsnOfNumber.get(number) ?? lsn) >= lsn;
 }
 
 const mayBeDropped = ({ sessions }: Group, { session }: SessionHeader): boolean =>

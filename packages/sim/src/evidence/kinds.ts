@@ -72,6 +72,7 @@ const FAILS_ITS_PLACE = {
   "SCRIPT FLUSH in flight": false,
   "small session limits": false,
   "small reply limits": false,
+  "small room for replies": false,
   "small command limits": false,
   "small script limit": false,
   "small pipeline limit": false,

@@ -41,6 +41,13 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   "script missing": { error: "NOSCRIPT No matching script. Please use EVAL." },
   "session lost or full": { error: "SESSIONUNKNOWN session 1 is not open here" },
   "session left behind by a move": { error: "SESSIONUNKNOWN session 1 is not open here", hasSessionMoved: true },
+  "no room for the reply": { error: "SESSIONFULL the shard has no room to store this write's reply" },
+  "reply abandoned": {
+    error: "SESSIONACKED the command took effect; its reply was dropped while its session was idle",
+  },
+  "reply abandoned by a proxy": {
+    error: `${IN_DOUBT} the node replies SESSIONACKED its reply was dropped while its session was idle`,
+  },
   "reply not kept": { error: "SESSIONACKED the command took effect; its reply was too large to be kept" },
   "snapshot lost": { error: "SNAPSHOTLOST The replica does not have this snapshot" },
   "node cut off": { closesWhenCutOff: true },

@@ -58,6 +58,7 @@ const HANDOVER = need(["slots handed over"], "anywhere", RECOVERY_MS);
 const EARLIER_HANDOVER = need(["slots handed over"], "anywhere", EVER);
 const SMALL_PIPELINES = need(["small pipeline limit"], "anywhere");
 const SMALL_SESSIONS = need(["small session limits", "small reply limits"], "anywhere");
+const SMALL_ROOM = need(["small room for replies"], "anywhere");
 const MISSED_MESSAGES = [need("failure", "group", RECOVERY_MS), need(["message lost"], "group", RECOVERY_MS)] as const;
 
 const LEVEL_WAIT = "the newest level is not in force yet";
@@ -151,6 +152,11 @@ const OF_NODES: Table = {
     ...refusal(/^SESSIONACKED .*too large to be kept/, "session", need(["small reply limits"], "anywhere")),
     outcome: "unknown",
   }),
+  "no room for the reply": hidden(refusal(/^SESSIONFULL the shard has no room/, "session", SMALL_ROOM)),
+  "reply abandoned": hidden({
+    ...refusal(/^SESSIONACKED .*while its session was idle/, "session", SMALL_ROOM),
+    outcome: "unknown",
+  }),
   "snapshot lost": refusal(
     /^SNAPSHOTLOST /,
     "snapshot",
@@ -198,6 +204,7 @@ const OF_PROXIES: Table = {
   "write in doubt met an old level": inDoubt("the node replies ERR SHERD_LEVEL_NOT_YET:", OLD_LEVEL),
   "write in doubt met moved keys": inDoubt("the node replies CROSSSLOT ", HANDOVER),
   "small session limits reached": inDoubt("the node replies SESSION(UNKNOWN|ACKED) ", SMALL_SESSIONS),
+  "reply abandoned by a proxy": inDoubt("the node replies SESSIONACKED .*while its session was idle", SMALL_ROOM),
   "no session left": inDoubt(`${UNSESSIONED} SESSIONLIMIT `, SMALL_SESSIONS),
   "no sessions yet": inDoubt(`${UNSESSIONED} ERR SHERD_LEVEL_NOT_YET:`, OLD_LEVEL),
   "slot has moved": {

@@ -276,6 +276,7 @@ export class Boot {
     return {
       sessions: sizes.sessions,
       clientSessions: sizes.clientSessions,
+      replyRoom: sizes.replyRoom,
       escalatedPipelinesMax: sizes.escalatedPipelinesMax,
       // Runs with small pages of values have small pages of SCAN too.
       command: sizes.paging === undefined ? sizes.command : { ...(sizes.command ?? COMMAND_LIMITS), pageKeysMin: 1 },

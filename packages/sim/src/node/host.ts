@@ -4,7 +4,7 @@ import { type ApplyMarker, type ApplyPosition } from "sherd/core/env";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
 import type { IndexLimits } from "sherd/core/execution/indexing";
 import type { LuaRuntimes } from "sherd/core/execution/scripting";
-import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
+import type { CommandLimits, ShardLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import type { RaftCoreOptions } from "sherd/core/raft";
 import type { ClusterMap, NodeInfo, RecordedLevels } from "sherd/core/replication/cluster";
@@ -34,13 +34,11 @@ import type { NodeWatcher } from "./watcher.ts";
  * The limits of the WAL, the store and the node. They are so small that a run of a few seconds reaches segment
  * recycling, snapshots and cache misses.
  */
-export interface Sizes {
+export interface Sizes extends Pick<ShardLimits, "sessions" | "clientSessions" | "replyRoom"> {
   readonly log: LogOptions;
   readonly store: StoreOptions;
   /** This and the following fields override the production limits. */
   readonly raft?: Partial<RaftCoreOptions>;
-  readonly sessions?: SessionLimits;
-  readonly clientSessions?: ClientSessionLimits;
   readonly escalatedPipelinesMax?: number | undefined;
   readonly evictionSampleKeys?: number;
   readonly loadedScriptsMax?: number;

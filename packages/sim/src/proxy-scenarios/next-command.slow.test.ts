@@ -97,3 +97,29 @@ describe.each(
       expect(outcomeOf(site, run.connect(), state, job, isPipelined)).toEqual(expected);
   });
 });
+
+test("the keys of a script stay cached until they change, unless its reply is a stored one", () => {
+  const site = siteOf();
+  const client = new LaneScenario(site).connect();
+  const writer = site.direct();
+  writer.ask("SET a 1");
+  client.ask("HELLO 3", "CLIENT TRACKING ON OPTIN");
+  site.scenario.runFor(200);
+  client.replies.length = 0;
+  client.send("CLIENT CACHING YES", read("EVAL", "a"));
+  site.scenario.runFor(200);
+  expect(client.replies.splice(0)).toEqual(["OK", "1"]);
+  writer.ask("SET a 2");
+  expect(client.take(1)).toEqual([">[invalidate [a]]"]);
+
+  const direct = site.direct();
+  const [session] = direct.ask(`SHERD.OPEN a ${2 ** 32}`) as [string];
+  const once = ["SHERD.ONCE", session, `${2 ** 32 + 1}`, `${2 ** 32 + 1}`, ...(read("EVAL", "a") as string[])];
+  writer.ask(once, "SET a 3");
+  direct.ask("HELLO 3", "CLIENT TRACKING ON");
+  site.scenario.runFor(200);
+  direct.replies.length = 0;
+  direct.send(once);
+  expect(direct.take(2)).toEqual(["2", expect.stringMatching(/^>\[invalidate /)]);
+  for (const each of [client, writer, direct]) each.events?.onClose();
+});

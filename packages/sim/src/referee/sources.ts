@@ -53,6 +53,7 @@ export function smallLimitsOf(sizes: Sizes): CauseKind[] {
   const { clientSessions = CLIENT_SESSION_LIMITS, replies = LARGE_REPLY_LIMITS } = sizes;
   const limits: readonly (readonly [CauseKind, boolean])[] = [
     ["small session limits", clientSessions !== CLIENT_SESSION_LIMITS],
+    ["small room for replies", sizes.replyRoom !== undefined],
     ["small reply limits", replies !== LARGE_REPLY_LIMITS],
     ["small command limits", sizes.command !== undefined],
     ["small pipeline limit", sizes.escalatedPipelinesMax !== undefined],

@@ -362,6 +362,11 @@ const FIRST_LEVELS = {
   // Level 10: scripts
   /** A script's own error gets `ERR` before every prefix that clients take for a refusal, such as TRYAGAIN or MOVED. */
   masksScriptRefusals: 10,
+  // Level 10: replies
+  /** A session stores every reply. While there is no room for more, a write with a reply that needs room is refused. */
+  refusesRepliesWithoutRoom: 10,
+  /** A transaction that writes has a lower limit for its replies, and one that a proxy can split has a much lower one. */
+  limitsTransactionReplies: 10,
   // Level 10: the whole keyspace
   /** Shards have views of their keys, with which KEYS and DBSIZE see one moment. */
   hasKeyViews: 10,

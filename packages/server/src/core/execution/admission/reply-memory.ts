@@ -16,7 +16,7 @@ export interface LargeReplyLimits {
    */
   readonly largeBytes: number;
   readonly pieceBytes: number;
-  /** The total size of the large replies that one shard keeps for retries. The newest is kept whatever its size. */
+  /** Below level 10, the total size of the large replies that one shard keeps. The newest is kept whatever its size. */
   readonly keptBytesMax: number;
   /** How long a shard keeps such a reply at most, in log time. */
   readonly keptMs: number;

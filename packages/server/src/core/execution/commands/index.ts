@@ -111,6 +111,8 @@ export {
   isWritingScript,
   needsBounds,
   ROUND_LIMIT,
+  ROUND_REPLIES_BYTES_MAX,
+  WHOLE_ROUND,
 } from "./families/transactions/bounded-commands.ts";
 export { versionOf } from "./families/transactions/watch.ts";
 export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
@@ -197,6 +199,7 @@ export {
   ScriptCalls,
   scriptCallsOf,
   withDatabaseChanges,
+  withoutScriptCalls,
   withScriptCalls,
 } from "./machinery/replies/monitor-lines.ts";
 export { movedReply } from "./machinery/replies/moved-reply.ts";

@@ -382,6 +382,8 @@ export interface TransactionProgress {
   readonly items: Reply[];
   /** The total size of the replies in `items`. */
   bytes: number;
+  /** The size of the largest of them. */
+  largestBytes: number;
   /** The part of `bytes` that comes from bounded commands. */
   boundedBytes: number;
   /** The number of objects that those replies consist of. */

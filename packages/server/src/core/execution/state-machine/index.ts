@@ -226,6 +226,7 @@ export { withoutPlaceholderExpiry } from "./rows/placeholder-expiry.ts";
 export { RowContext } from "./rows/row-context.ts";
 export { RowLookups } from "./rows/row-lookups.ts";
 export type { CommandGate, LoggedCommand } from "./running/command-gate.ts";
+export { CommandRunner } from "./running/command-runner.ts";
 export { SlicedRead, SlicedTransaction } from "./running/sliced-transaction.ts";
 export {
   CLIENT_SESSION_LIMITS,
@@ -235,6 +236,7 @@ export {
   SEQUENCE_AHEAD_MAX,
 } from "./sessions/client-sessions.ts";
 export { NodeSessions, SESSION_ERROR, SESSION_LIMITS, type SessionLimits } from "./sessions/node-sessions.ts";
+export { REPLY_ROOM_LIMITS, type ReplyRoomLimits } from "./sessions/reply-room.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { decodeTerms, encodeTerms, HISTORY_TERMS_MAX, type HistorySummary, type TermRecord } from "./term-records.ts";
 export {

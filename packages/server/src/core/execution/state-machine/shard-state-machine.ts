@@ -417,7 +417,8 @@ export class ShardStateMachine implements StateMachine {
     this.#runner.workBytes += COMMAND_BASE_WORK_BYTES;
     const operation = this.#features.operationOf(command.opcode);
     if (operation !== undefined) return this.#runner.runOperation(operation, command, this.applied.nextVersion);
-    return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
+    const spec = this.#specOf(command.opcode, entry);
+    return this.#runner.run(spec, command, entry.index, position, this.#features.sessions.replyBytesMax);
   }
 
   /** Serving blocked clients may run reads, which change the clock and level in `context`. Both are restored. */

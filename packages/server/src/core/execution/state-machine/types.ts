@@ -20,6 +20,7 @@ import { type CommandGate, type LoggedCommand } from "./running/command-gate.ts"
 import type { SlicedRead } from "./running/sliced-transaction.ts";
 import type { ClientSessionLimits } from "./sessions/client-sessions.ts";
 import type { SessionLimits } from "./sessions/node-sessions.ts";
+import type { ReplyRoomLimits } from "./sessions/reply-room.ts";
 import { type LockingBatch } from "./two-phase/locking-batch.ts";
 import { type BatchId } from "./two-phase/wire.ts";
 
@@ -31,6 +32,7 @@ export interface ShardLimits {
   // These decide how entries are applied, so they must be the same on all replicas and can never change.
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
+  readonly replyRoom?: ReplyRoomLimits | undefined;
   readonly escalatedPipelinesMax?: number | undefined;
   readonly command?: CommandLimits | undefined;
   readonly paging?: Paging | undefined;

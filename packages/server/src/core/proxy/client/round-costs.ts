@@ -3,8 +3,9 @@ import {
   type CommandSpec,
   commandNumberOf,
   LOGGED_READ_REPLY_BYTES_MAX,
+  ROUND_REPLIES_BYTES_MAX,
 } from "../../execution/commands/index.ts";
-import type { Command } from "../wire/index.ts";
+import type { Command, Frame } from "../wire/index.ts";
 
 /** A shard stores a round's replies. Lookups join it while their replies average at most the first size, and up to the second in all. */
 const SMALL_REPLY_BYTES_MAX = 16 * 1024;
@@ -35,6 +36,8 @@ const LONG_WRITES_FIRST = 32;
 /** What one client's recent rounds have cost, and thus what may join its next one. */
 export class RoundCosts {
   longWritesMax: number = LONG_WRITES_FIRST;
+  /** After a round's replies have been too large, this is 1. It doubles with each full round whose replies are small. */
+  commandsMax: number = Number.POSITIVE_INFINITY;
   readonly #lookups: MeanSize = new MeanSize();
   readonly #boundedReads: MeanSize = new MeanSize();
   /** The exclusions that are left for each command, by `commandNumberOf`. */
@@ -66,6 +69,15 @@ export class RoundCosts {
   onOverLimit(number: number): void {
     this.#exclusions ??= new Map();
     this.#exclusions.set(number, EXCLUSIONS_AFTER_REFUSAL);
+  }
+
+  onRepliesOverLimit(): void {
+    this.commandsMax = 1;
+  }
+
+  onRoundReplies(replies: readonly Frame[]): void {
+    if (replies.length < this.commandsMax) return;
+    if (replies.reduce((bytes, { length }) => bytes + length, 0) <= ROUND_REPLIES_BYTES_MAX / 4) this.commandsMax *= 2;
   }
 
   /** Returns true if a script that may write must not follow a message in the round that is being planned, and counts that. */

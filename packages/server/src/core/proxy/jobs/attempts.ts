@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, coverageProbe, REQUEST_MS_MAX, type Slot, smallBytes, slot as toSlot } from "../../base/index.ts";
-import { errorReply, ROUND_LIMIT, slotOfKey } from "../../execution/commands/index.ts";
+import { errorReply, noEffectError, ROUND_LIMIT, slotOfKey } from "../../execution/commands/index.ts";
 import type { Exchange, ExchangeOptions, Task } from "../client/index.ts";
 import type { Session, Target } from "../sites/index.ts";
 import {
@@ -21,6 +21,9 @@ const ONCE_WORDS = 4;
 /** A session's base identifies it when slots move, so it is random and at least this large. */
 const BASE_MIN = 2 ** 32;
 const BASE_HIGH_BITS_MASK = 2 ** 17 - 1;
+const NO_ROOM = errorFrame(
+  noEffectError("TRYAGAIN", "The command had no effect: its shard stores too many large replies for other clients"),
+);
 
 /** A buffer of its own for each request would cost more than the rest of its encoding. */
 function smallLatin1(text: string): Uint8Array {
@@ -228,7 +231,7 @@ export class Attempts {
     const retryable = [reply, ...queueReplies].find((each) => isRetryable(each, hasStandby));
     if (retryable !== undefined) return this.#repeat(retryable);
     if (!this.isNumbered) return this.#final();
-    if (kind === "SESSIONFULL") return this.#repeat(undefined);
+    if (kind === "SESSIONFULL") return this.#repeat(NO_ROOM);
     if (kind === "SESSIONUNKNOWN" && !this.isInDoubt) {
       this.#session?.pool.retire(this.#session, this);
       this.#session = undefined;

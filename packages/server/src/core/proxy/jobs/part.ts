@@ -1,6 +1,12 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, concatBytes, coverageProbe, latin1Bytes } from "../../base/index.ts";
-import { type CommandSpec, commandNumberOf, noEffectError, ROUND_LIMIT } from "../../execution/commands/index.ts";
+import {
+  type CommandSpec,
+  commandNumberOf,
+  noEffectError,
+  ROUND_LIMIT,
+  WHOLE_ROUND,
+} from "../../execution/commands/index.ts";
 import type { Exchange } from "../client/index.ts";
 import type { LaneRequest } from "../lanes/index.ts";
 import {
@@ -30,6 +36,10 @@ const ROUNDS = Array.from({ length: 2 ** OPTIONS.length }, (_, set) =>
 const EXEC = encodeCommand(["EXEC"]);
 const READ_LOST = errorFrame(noEffectError("CLUSTERDOWN", "The reply was lost with those of the writes around it"));
 
+/** Returns the number that a refusal with ROUNDLIMIT names. */
+const limitOf = (error: Frame): number | undefined =>
+  errorKindOf(error) === ROUND_LIMIT ? Number.parseInt(lineOf(error).slice(ROUND_LIMIT.length), 10) : undefined;
+
 /** The units of a round that one session covers: all of them, or those of one shard. They are sent as one request. */
 export class Part {
   /** The final replies of the first units, with one for each command. It is undefined for one that must follow the round. */
@@ -47,6 +57,8 @@ export class Part {
   isForOrder = false;
   /** One of its scripts is behind a message that follows the round, so none may publish. */
   isSilent = false;
+  /** The round has no other part. If its replies are too large, the part ends without any, and the round is planned again. */
+  isWholeRound = false;
   /** The attempt on a lane, until its reply has been considered. */
   onLane: LaneRequest | undefined;
   readonly #caller: Caller;
@@ -135,6 +147,8 @@ export class Part {
   /** A read-only script needs bounds only in the log, and a long write only if other units take it to the coordinator. */
   get #isBounded(): boolean {
     if (!this.#mayBound) return false;
+    // Without the option, a node would take these units for one transaction, whose replies it must not limit.
+    if (this.#transaction !== undefined && this.#units.length > 1) return true;
     if (this.#hasBoundedRead || (this.#hasReadOnlyScript && this.attempts.isNumbered)) return true;
     return this.hasLongWrite && this.shard === NO_SHARD && this.#units.length > 1;
   }
@@ -228,12 +242,16 @@ export class Part {
     if (errorKindOf(cause) === "EXECABORT" && transaction === undefined && !isReadOnly) return "repeat";
     const verdict = attempts.judge(error, queueReplies);
     if (verdict !== "final") return verdict;
+    const limit = limitOf(error);
+    if (limit === WHOLE_ROUND) this.#caller.costs.onRepliesOverLimit();
     if (errorKindOf(error) === "INDETERMINATE") for (const unit of this.#units) this.#addReply(unit, error);
+    else if (limit === WHOLE_ROUND && this.isWholeRound && this.#units.length > 1)
+      coverageProbe("proxy: round planned again");
     else if (this.isSilent) {
       this.#caller.costs.onSilentRoundRefused();
       this.hold();
       return "final";
-    } else if (errorKindOf(error) === ROUND_LIMIT) this.#splitAtCommand(error);
+    } else if (limit !== undefined) this.#splitAtCommand(limit);
     else if (this.#units.length > 1) {
       coverageProbe("proxy: round sent singly");
       this.#sendSingly(this.#units);
@@ -253,9 +271,8 @@ export class Part {
   }
 
   /** The units with the command that has exceeded its limits go alone. The others stay together. */
-  #splitAtCommand(error: Frame): void {
+  #splitAtCommand(number: number): void {
     coverageProbe("proxy: round resent without its large command");
-    const number = Number.parseInt(lineOf(error).slice(ROUND_LIMIT.length), 10);
     this.#caller.costs.onOverLimit(number);
     const isLarge = (command: Command): boolean =>
       command.isBounded && commandNumberOf(command.spec as CommandSpec) === number;
@@ -264,7 +281,7 @@ export class Part {
       if (commandsOf(unit).some(isLarge)) requests.push([unit], []);
       else requests.at(-1)?.push(unit);
     }
-    // A node of a later release may bound other commands than this proxy expects.
+    // The limit may be that of the whole round, or a node of a later release may bound other commands than this proxy.
     if (requests.length === 1) this.#sendSingly(this.#units);
     else this.#sendLater(requests.filter(({ length }) => length > 0));
   }
@@ -290,6 +307,7 @@ export class Part {
 
   #beginRequest(units: readonly Unit[]): void {
     this.commands = [];
+    this.isWholeRound = false;
     this.#transaction = undefined;
     this.#hasBoundedRead = this.#hasReadOnlyScript = false;
     // A unit that is sent alone has the limits that it would have without the proxy.

@@ -158,7 +158,10 @@ export class RoundPlan {
     if ((next.publishes || next.hasWritingScript) && upstream.state?.isSubscribed === true) return false;
     if (next.publishes && isTransaction(unit) && !this.mayAddPublishingTransaction()) return false;
     const { length } = this.partOf;
-    return length === 0 || (length < BATCH_COMMANDS_MAX && this.#bytes + next.bytes <= BATCH_BYTES_MAX);
+    return (
+      length === 0 ||
+      (length < Math.min(BATCH_COMMANDS_MAX, costs.commandsMax) && this.#bytes + next.bytes <= BATCH_BYTES_MAX)
+    );
   }
 
   #take(unit: Unit): boolean {

@@ -80,13 +80,23 @@ function* runStage(caller: Caller, { parts, crossShardPart }: RoundPlan, stage: 
   if (crossShardPart?.resume(stage) === true) yield* runParts(caller, [crossShardPart]);
 }
 
-/** The plan's commands must be the only ones that the job has taken. */
-export function* runRound(caller: Caller, plan: RoundPlan): Task {
+/**
+ * The plan's commands must be the only ones that the job has taken. Returns false if none has run, because their replies
+ * are too large for one round. They are then back in the input.
+ */
+export function* runRound(caller: Caller, plan: RoundPlan): Task<boolean> {
   const { input, shared, costs } = caller;
   const { parts, crossShardPart, partOf } = plan;
   const { isPinned } = input;
   const fromMs = shared.env.monotonicMs();
+  const whole = parts.length === 1 && crossShardPart === undefined ? parts[0] : undefined;
+  if (whole !== undefined) whole.isWholeRound = true;
   yield* runParts(caller, parts);
+  if (whole?.replies.length === 0 && !whole.isHeld) {
+    input.putBack(input.taken);
+    input.forgetTaken();
+    return false;
+  }
   if (parts.some(isHeld)) crossShardPart?.hold();
   else if (crossShardPart !== undefined) yield* runParts(caller, [crossShardPart]);
   if (parts.length > 0 || crossShardPart !== undefined)
@@ -103,7 +113,9 @@ export function* runRound(caller: Caller, plan: RoundPlan): Task {
     if (hasStages) input.isPinned = isPinned;
   }
   for (let at = 0; at < replies.length; at += 1) deliver(caller, input.taken[at] as Command, replies[at] as Frame);
+  costs.onRoundReplies(replies as Frame[]);
   caller.upstream.clearCacheIfInDoubt();
+  return true;
 }
 
 /** Sends a command that joins no round, over the client's own connection. */

@@ -172,6 +172,8 @@ export class Cancellations {
     if (error === undefined) {
       coverageProbe("proxy: write in doubt cancelled");
       this.#offers = undefined;
+      // If the write has run, this is its stored reply.
+      if (isCancel) write.session.pool.onReply(write.session, (replies[0] as Frame).length);
       this.#finish(queue, write, isCancel);
       return true;
     }

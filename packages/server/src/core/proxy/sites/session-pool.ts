@@ -1,5 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { assert, SESSION_IDLE_MS, type Slot } from "../../base/index.ts";
+import { assert, KIB, SESSION_IDLE_MS, type Slot } from "../../base/index.ts";
 import type { Topology } from "../../execution/commands/index.ts";
 import { sessionIdOfBase } from "../../execution/state-machine/index.ts";
 import { IDLE_MS } from "../timing.ts";
@@ -8,6 +8,8 @@ import { IDLE_MS } from "../timing.ts";
 const AGE_MS_MAX = SESSION_IDLE_MS / 3;
 /** A session that cannot be closed expires by itself, so more than these need not be remembered. */
 const RETIRED_MAX = 10_000;
+/** A reply of this size may stay stored until its idle session is closed. It takes thousands to fill a shard's room. */
+const SMALL_REPLY_BYTES_MAX = 16 * KIB;
 
 export interface Session {
   readonly pool: SessionPool;
@@ -44,6 +46,8 @@ export class SessionPool {
   size = 0;
   /** The size of the replies that the shards store for those sessions. */
   replyBytes = 0;
+  /** The idle and retired sessions whose stored replies should be acknowledged. */
+  readonly idleWithReplies: Set<Session> = new Set();
   #slots: Topology["slots"] = [];
   /** Each list has the most recently returned session last. */
   readonly #idle: Map<number, Session[]> = new Map();
@@ -86,6 +90,9 @@ export class SessionPool {
   handOver(session: Session, from: object, to: object | undefined): void {
     assert(session.pool === this && session.owner === from, "only its owner hands a session over");
     session.owner = to;
+    if (session.replyBytes <= SMALL_REPLY_BYTES_MAX) return;
+    if (to === this || to === undefined) this.idleWithReplies.add(session);
+    else this.idleWithReplies.delete(session);
   }
 
   /** Records a session that the caller has opened. It counts as borrowed. */
@@ -107,15 +114,16 @@ export class SessionPool {
   }
 
   onReply(session: Session, bytes: number): void {
+    if (session.replyBytes > SMALL_REPLY_BYTES_MAX) this.idleWithReplies.delete(session);
     this.replyBytes += bytes - session.replyBytes;
     session.replyBytes = bytes;
   }
 
   /** The caller must be sure that no attempt with the session's last number can still take effect. */
   giveBack(session: Session, owner: object, nowMs: number): void {
+    session.returnedMs = nowMs;
     if (nowMs - session.openedMs > AGE_MS_MAX) return this.retire(session, owner);
     this.handOver(session, owner, this);
-    session.returnedMs = nowMs;
     const idle = this.#idle.get(session.shard);
     if (idle === undefined) this.#idle.set(session.shard, [session]);
     else idle.push(session);
@@ -125,7 +133,7 @@ export class SessionPool {
   retire(session: Session, owner: object): void {
     this.handOver(session, owner, undefined);
     this.size -= 1;
-    this.onReply(session, 0);
+    if (!this.idleWithReplies.has(session)) this.onReply(session, 0);
     if (!session.hasStrayAttempt && this.#retired.length < RETIRED_MAX) this.#retired.push(session);
   }
 
@@ -136,6 +144,7 @@ export class SessionPool {
       for (const session of idle.splice(0, firstKept < 0 ? idle.length : firstKept)) this.retire(session, this);
       if (idle.length === 0) this.#idle.delete(shard);
     }
+    for (const session of this.idleWithReplies) if (nowMs - session.returnedMs >= IDLE_MS) this.onReply(session, 0);
   }
 
   /** Returns the commands that close the retired sessions, and forgets them. */
@@ -153,8 +162,19 @@ export class SessionPool {
     ];
   }
 
+  /** Takes the next number of a session in `idleWithReplies`, and returns the write that uses it up. */
+  commandToAcknowledge(session: Session): Uint8Array {
+    assert(this.idleWithReplies.has(session), "no request is using a session that is acknowledged");
+    session.sequence += 1;
+    return encodeCommand(["SHERD.CANCELSLOT", `${this.#slotOf(session)}`, session.id, `${session.sequence}`]);
+  }
+
+  #commandToClose(session: Session): Uint8Array {
+    return closeCommand(this.#slotOf(session), session.id, session.base);
+  }
+
   /** The session's own slot may have moved, but the session stays in the shard that opened it. */
-  #commandToClose({ shard, slot, id, base }: Session): Uint8Array {
-    return closeCommand(this.#slots.find((range) => range[2] === shard)?.[0] ?? slot, id, base);
+  #slotOf({ shard, slot }: Session): number {
+    return this.#slots.find((range) => range[2] === shard)?.[0] ?? slot;
   }
 }

@@ -4,6 +4,7 @@ import type { Network } from "../../env/index.ts";
 import { type NodeView, sortedAddresses } from "../../execution/commands/index.ts";
 import type { ProxyEnv, ProxySite } from "../options.ts";
 import { type Address, addressText } from "../wire/index.ts";
+import { Acknowledgements } from "./acknowledgements.ts";
 import { type ChoiceOwner, NodeChoice } from "./node-choice.ts";
 import { type Peer, type PeerOwner, Rank } from "./peer.ts";
 import { Peers } from "./peers.ts";
@@ -44,6 +45,7 @@ export class Site implements ChoiceOwner, PeerOwner {
   readonly #env: ProxyEnv;
   readonly #log: RateLimitedLog;
   readonly #listener: SiteListener;
+  readonly #acknowledgements: Acknowledgements;
   /** The sorted addresses of the latest map, and those of the leaders by shard. */
   #nodes: readonly string[] = [];
   #leaders: ReadonlyMap<number, string | undefined> = new Map();
@@ -61,6 +63,7 @@ export class Site implements ChoiceOwner, PeerOwner {
     this.#env = env;
     this.#log = new RateLimitedLog(env);
     this.#listener = listener;
+    this.#acknowledgements = new Acknowledgements(network);
     this.#ownLogin = credentials && encodeCommand(["AUTH", credentials.user ?? "default", credentials.password]);
   }
 
@@ -109,6 +112,10 @@ export class Site implements ChoiceOwner, PeerOwner {
     this.#identify();
     this.choice.tick(elapsedMs);
     if ((this.choice.current?.silentMs ?? 0) > silentMsMax) this.choice.abandon();
+    this.#acknowledgements.tick(elapsedMs);
+    const { current, isServing } = this.choice;
+    if (current !== undefined && isServing)
+      this.#acknowledgements.sendDue(this.sessions, current.address, this.sessionLogin, this.#env.monotonicMs());
     this.#closer?.tick(elapsedMs);
     this.#sinceCloseMs += elapsedMs;
     if (this.#sinceCloseMs < CLOSE_INTERVAL_MS) return;
@@ -135,6 +142,7 @@ export class Site implements ChoiceOwner, PeerOwner {
   close(): void {
     this.peers.close();
     this.#closer?.close();
+    this.#acknowledgements.close();
   }
 
   // --- For the peers and the choice of a node
@@ -195,6 +203,7 @@ export class Site implements ChoiceOwner, PeerOwner {
       this.#log.log(this.#env.monotonicMs(), "warn", "mode", message, fields);
     }
     if (view !== undefined) this.#learnLeaders(view);
+    this.#acknowledgements.close();
     this.#listener.onNodeChange(this, isGraceful);
     // The choice is made between two questions, and the first answer had no credentials.
     if (this.knownVersion < 0) current?.probe.ask();

@@ -8,6 +8,7 @@ import {
   Outcome,
   type Reply,
   withDatabaseChanges,
+  withoutScriptCalls,
 } from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
 import { DECIDE, DECISION_CODEC, type Decision, SHARD_MESSAGES_CODEC } from "../../execution/state-machine/index.ts";
@@ -122,7 +123,8 @@ export class CommitProposal {
       // The client's node records the changes, because only it knows the user and the address.
       const forNode = changes === undefined ? reply : withDatabaseChanges(reply, [...changes]);
       this.#complete(request, forNode, hasPublished);
-      if (duplicateKey !== undefined) this.sessionReplies.set(duplicateKey, { reply, hasPublished });
+      if (duplicateKey !== undefined)
+        this.sessionReplies.set(duplicateKey, { reply: withoutScriptCalls(reply), hasPublished });
     }
     if (this.#waiting.length > this.#requests.length) {
       const originals = new Set(this.#requests);

@@ -665,8 +665,11 @@ test("requests to a coordinator that has a leader wait longer, and the repetitio
   expect(kinds()).toEqual(["INDETERMINATE", "CLUSTERDOWN"]);
 });
 
-test("the release of a reply overtakes the requests in the coordinator's queue without leaving a gap", () => {
-  map.coordinator = GROUP;
+test.each([
+  ["in the coordinator's queue", GROUP],
+  ["that wait for room in a shard", groupId(9)],
+])("the release of a reply overtakes the requests %s without leaving a gap", (_, coordinator) => {
+  map.coordinator = coordinator;
   write("queued");
   serve();
   const queued = sent.splice(0);

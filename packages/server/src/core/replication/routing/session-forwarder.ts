@@ -219,7 +219,9 @@ export class SessionForwarder {
 
   #sessionFor(group: GroupId, { spec }: Request, isLarge: boolean): ForwardSession {
     let sessions = isLarge ? this.#largeWriteSessions : this.#sessions;
-    if (!isClientCommand(spec.opcode) && group === coordinatorOf(this.#dependencies.map.current))
+    // A write may be waiting for the room that the release of a reply frees, so the release must not queue behind it.
+    const freesReply = spec.opcode === Opcode.takeReply || spec.opcode === Opcode.releaseReply;
+    if (freesReply || (!isClientCommand(spec.opcode) && group === coordinatorOf(this.#dependencies.map.current)))
       sessions = this.#operationSessions;
     let session = sessions.get(group);
     if (session === undefined) {

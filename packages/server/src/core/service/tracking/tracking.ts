@@ -1,6 +1,6 @@
 import { coverageProbe, keyOfMapKey, latin1 } from "../../base/index.ts";
 import { SlicedTasks, type Task } from "../../execution/admission/index.ts";
-import { isExec, isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
+import { isExec, isWrite, type Reply, scriptCallsOf, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
 import { WaitingClients } from "../pubsub/index.ts";
 import { KeyTable } from "./key-table.ts";
@@ -150,11 +150,14 @@ export class Tracking implements ChangeListener {
     const writer = isOwnWrite && canCarryWriter && !runsScripts(command) ? tracker.writer : undefined;
     const isCacheable = tracker.tracksCommand && (isOwnWrite || mayReadKeys(command.spec));
     if (!isCacheable && writer === undefined) return undefined;
-    const since = command.sessionHeader === undefined ? this.#recent.changeCount : Number.NEGATIVE_INFINITY;
+    const { changeCount } = this.#recent;
     tracker.readsInFlight += 1;
     this.#readsInFlight += 1;
     const replied = (reply: Reply): void => {
       if (!this.#trackers.has(tracker)) return;
+      // A session's stored reply may be older than the request, but it has no list of a script's calls.
+      const mayBeStored = command.sessionHeader !== undefined && scriptCallsOf(reply) === undefined;
+      const since = mayBeStored ? Number.NEGATIVE_INFINITY : changeCount;
       if (reply.type !== "error" || reply.kind === "WRONGTYPE")
         this.#track(tracker, command, reply, since, isCacheable);
       else if (writer !== undefined) this.#reportFailedWrite(tracker, command);

@@ -31,6 +31,7 @@ import {
 } from "../sessions/client-sessions.ts";
 import { KeptReplies } from "../sessions/kept-replies.ts";
 import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../sessions/node-sessions.ts";
+import { NO_ROOM_FOR_REPLY, REPLY_ROOM_LIMITS, ReplyRoom, type ReplyRoomLimits } from "../sessions/reply-room.ts";
 import { type SessionReply } from "../two-phase/changes.ts";
 
 type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";
@@ -43,15 +44,18 @@ const numbersIn = (args: readonly Uint8Array[]): [number, number] => args.map(de
  * for client libraries that retry on their own.
  *
  * A large reply goes to `KeptReplies`, and its session stores the error REPLY_NOT_KEPT as a placeholder. A retry gets
- * the real reply for as long as that is kept.
+ * the real reply for as long as that is kept. `ReplyRoom` bounds the size of all replies.
  */
 export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   readonly guard: CommandGuard = this;
+  /** Set by `before` if there is no room for a larger reply. The command must then not run if its reply is larger. */
+  replyBytesMax: number | undefined;
   readonly #state: ShardState;
   readonly #level: LevelState;
   readonly #nodeSessions: NodeSessions;
   readonly #clientSessions: ClientSessions;
   readonly #keptReplies: KeptReplies;
+  readonly #room: ReplyRoom;
   readonly #largeBytes: number;
 
   constructor(
@@ -61,6 +65,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       readonly sessions?: SessionLimits | undefined;
       readonly clientSessions?: ClientSessionLimits | undefined;
       readonly replies?: LargeReplyLimits | undefined;
+      readonly replyRoom?: ReplyRoomLimits | undefined;
     },
   ) {
     const { keyspace, applied } = state;
@@ -69,12 +74,14 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     this.#level = level;
     this.#nodeSessions = new NodeSessions(limits.sessions);
     this.#nodeSessions.load(keyspace.systemNames(NodeSessions.rowPrefix), row);
-    this.#clientSessions = new ClientSessions(applied.logTimeMs, limits.clientSessions ?? CLIENT_SESSION_LIMITS);
+    const { clientSessions = CLIENT_SESSION_LIMITS, replyRoom = REPLY_ROOM_LIMITS } = limits;
+    this.#clientSessions = new ClientSessions(applied.logTimeMs, clientSessions, replyRoom.smallBytes);
     this.#clientSessions.load(keyspace.systemNames(ClientSessions.rowPrefix), row);
     const replyLimits = limits.replies ?? LARGE_REPLY_LIMITS;
     this.#largeBytes = replyLimits.largeBytes;
     this.#keptReplies = new KeptReplies(replyLimits);
     this.#keptReplies.load(keyspace.systemNames(KeptReplies.rowPrefix), row);
+    this.#room = new ReplyRoom(this.#clientSessions, this.#keptReplies, replyRoom);
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
@@ -127,6 +134,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   before(command: DecodedCommand): Reply | undefined {
+    this.replyBytesMax = undefined;
     if (command.session === NO_SESSION) return undefined;
     const reply = this.#check(command, command.slot, this.#isClientSession(command));
     if (reply?.type !== "error" || reply.kind !== SESSION_ERROR.unknown || !command.isFromClient) return reply;
@@ -148,9 +156,21 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
       : session;
   }
 
+  /** Returns the reply of a write that must not run. For any other write, it sets `replyBytesMax`. */
   #check(sessionHeader: SessionHeader, slot: Slot, isClientSession: boolean): Reply | undefined {
-    const { sequence, ackedBelow } = sessionHeader;
     const session = this.#storedIdOf(sessionHeader, isClientSession);
+    const usedBefore = this.#room.usedBytes;
+    const reply = this.#checkInSession(session, sessionHeader, slot, isClientSession);
+    if (reply !== undefined || !rulesAt(this.#level.current).refusesRepliesWithoutRoom) return reply;
+    const { nowMs } = this.#state.context;
+    this.replyBytesMax = isClientSession
+      ? this.#room.limitForClient(session, sessionHeader.sequence, usedBefore, nowMs)
+      : this.#room.limitForNode(this.#largeBytes, nowMs);
+    return undefined;
+  }
+
+  #checkInSession(session: number, header: SessionHeader, slot: Slot, isClientSession: boolean): Reply | undefined {
+    const { sequence, ackedBelow } = header;
     const reply = isClientSession
       ? this.#clientSessions.check(session, sequence, ackedBelow, slot, this.#level.current)
       : this.#nodeSessions.check(session, sequence, ackedBelow, this.#state.context.nowMs);
@@ -171,12 +191,12 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
 
   after(command: DecodedCommand, reply: Reply): void {
     const { sequence, slot } = command;
-    if (command.session === NO_SESSION) return;
+    if (command.session === NO_SESSION || reply === NO_ROOM_FOR_REPLY) return;
     const session = this.#storedIdOf(command, this.#isClientSession(command));
     // The coordinator will run this command under the same sequence number, so that number must stay unused.
     if (needsCoordinator(reply) && this.#isClientSession(command)) return;
     const stored = this.keepIfLarge(session, sequence, reply);
-    if (this.#isClientSession(command)) this.#clientSessions.storeReply(session, sequence, stored);
+    if (this.#isClientSession(command)) this.#clientSessions.storeReply(session, sequence, stored, this.#level.current);
     else this.#nodeSessions.storeReply(session, sequence, slot, stored);
   }
 
@@ -185,6 +205,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     const bytes = replyBytes(reply);
     const { level, nowMs } = this.#state.context;
     if (bytes <= this.#largeBytes || !rulesAt(level).hasLargeReplies) return reply;
+    if (!rulesAt(this.#level.current).refusesRepliesWithoutRoom) this.#keptReplies.evictFor(bytes);
     this.#keptReplies.keep(session, sequence, reply, bytes, nowMs);
     return REPLY_NOT_KEPT;
   }
@@ -201,8 +222,11 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     this.#nodeSessions.record(session, sequence, ackedBelow, slot, stored, this.#state.context.nowMs);
   }
 
-  checkForClient({ sessionHeader, slot }: SessionReply): Reply | undefined {
-    return this.#check(sessionHeader, slot, true);
+  checkForClient({ sessionHeader, slot, reply }: SessionReply): Reply | undefined {
+    this.replyBytesMax = undefined;
+    const answer = this.#check(sessionHeader, slot, true);
+    const { replyBytesMax = Number.POSITIVE_INFINITY } = this;
+    return answer ?? (replyBytes(reply) > replyBytesMax ? NO_ROOM_FOR_REPLY : undefined);
   }
 
   clientSessionRows(): Uint8Array[] {
@@ -215,8 +239,8 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
 
   recordForClient({ sessionHeader, reply }: SessionReply): void {
     const [session, sequence] = [this.#storedIdOf(sessionHeader, true), sessionHeader.sequence];
-    if (this.#clientSessions.has(session))
-      this.#clientSessions.storeReply(session, sequence, this.keepIfLarge(session, sequence, reply));
+    if (!this.#clientSessions.has(session)) return;
+    this.#clientSessions.storeReply(session, sequence, this.keepIfLarge(session, sequence, reply), this.#level.current);
   }
 
   /** Below level 3 an entry has no flag `isFromClient`, so this also looks the id up among the clients' sessions. */

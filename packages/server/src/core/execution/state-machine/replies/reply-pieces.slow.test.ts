@@ -74,6 +74,7 @@ test("kept replies are stored in small rows, survive a restart, and give way to 
   kept = restarted(kept);
   expect(Math.max(...Array.from(rows.values(), ({ length }) => length))).toBe(100);
   expect(kept.get(7, 1)).toEqual(reply(1));
+  kept.evictFor(1_032);
   kept.keep(8, 1, reply(3), 1_032, 500);
   kept = restarted(kept);
   expect([kept.get(7, 1), kept.get(7, 2), kept.get(8, 1)]).toEqual([undefined, reply(2), reply(3)]);

@@ -8,7 +8,7 @@ const REPLIES_WITHOUT_BYTES: readonly ReplyType[] = ["integer", "simple", "nil",
 
 type Memory = Pick<Keyspace, "lastAddress" | "share" | "bufferAt">;
 
-const mayHaveBytes = (type: ReplyType): boolean => !REPLIES_WITHOUT_BYTES.includes(type);
+export const mayHaveBytes = (type: ReplyType): boolean => !REPLIES_WITHOUT_BYTES.includes(type);
 
 /**
  * Keeps replies valid until they are sent. A lookup returns a view of the store's memory, which the store edits in

@@ -1,11 +1,13 @@
-import { assert, type Index, LSNS_PER_ENTRY, rulesAt } from "../../../base/index.ts";
+import { assert, coverageProbe, type Index, LSNS_PER_ENTRY, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   ABORTED,
   type CommandSpec,
   isExec,
   isLoggedRead,
   needsCoordinator,
+  Overlay,
   type Reply,
+  replyBytes,
   runCommand,
   runHandler,
   VALUES_TOO_LARGE,
@@ -16,6 +18,8 @@ import type { MessageFeature } from "../features/messages.ts";
 import { Level1Check } from "../level-1/check.ts";
 import { boundedReadLimitsOf } from "../limits/bounded-read.ts";
 import { type CommandLimits, NO_LIMITS } from "../limits/command-limits.ts";
+import { mayHaveBytes } from "../rows/borrowed-rows.ts";
+import { NO_ROOM_FOR_REPLY } from "../sessions/reply-room.ts";
 import type { CommandState } from "./command-state.ts";
 import { runLoggedRead } from "./logged-read.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
@@ -28,6 +32,10 @@ const MANY_ARGUMENTS = 1_024;
 const ARGUMENT_WORK_BYTES = 4_096;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
+
+/** An internal command, such as the one that carries a transaction or script, declares no types of replies. */
+const mayHaveLargeReply = (spec: CommandSpec): boolean =>
+  !isLoggedRead(spec) && (spec.replies.length === 0 || spec.replies.some(mayHaveBytes));
 
 /**
  * Runs the commands and log operations of a Raft entry. For each it resets `context`, the `RowContext` through which
@@ -62,22 +70,28 @@ export class CommandRunner {
    * Runs the command at `position` in the entry `index`. Returns ABORTED if the command has had a cache miss or has
    * been suspended. It has then had no effect, and the caller must run it again later. A command that fails, for
    * example because it exceeds a limit, returns an error reply instead.
+   *
+   * If the command's reply would exceed `replyBytesMax`, it has no effect, and the result is NO_ROOM_FOR_REPLY.
    */
-  run(spec: RunnableSpec, command: DecodedCommand, index: Index, position: number): Reply | typeof ABORTED {
-    const { context, databases, limits, scripts } = this.#state;
+  run(
+    spec: RunnableSpec,
+    command: DecodedCommand,
+    index: Index,
+    position: number,
+    replyBytesMax?: number,
+  ): Reply | typeof ABORTED {
+    const { context, databases, scripts } = this.#state;
     if (!rulesAt(context.level).appliesCommandByCommand) return this.#runAtLevel1(spec, command, index, position);
     // `command.slot` includes the client's database number. Replace that number with the physical database.
     const slot = databases.physicalSlotOf(command.slot);
     // WATCH compares the version of the written rows. The low 32 bits of the LSN seed random choices, as in SPOP.
     context.version = this.#state.applied.nextVersion;
     context.seed = (Math.imul(index, LSNS_PER_ENTRY) + position) | 0;
-    context.begin(isLoggedRead(spec) && rulesAt(context.level).logsAnyRead ? this.#readLimits : limits);
-    // A cross-shard batch may have locked keys in this shard.
-    context.locks = this.#state.participant.lockingBatch;
-    context.isDiskFull = command.isDiskFull;
-    context.isOverCeiling = command.isOverCeiling;
-    // Reset the script state. `false` says that this command comes from the log, and is not a read outside the log.
-    scripts.begin(false);
+    if (replyBytesMax !== undefined && !this.transactions.isSuspended) {
+      const refusal = this.checkReplySize(spec, command, slot, replyBytesMax);
+      if (refusal !== undefined) return refusal;
+    }
+    this.#begin(spec, command);
     context.notifier.beginWrite(context);
     const { args } = command;
     // The work meter counts work on rows. Parsing many arguments takes time too, so it is added here.
@@ -103,6 +117,39 @@ export class CommandRunner {
     context.notifier.send(context);
     if (scripts.ran) this.#commitScripts(spec, reply);
     return reply;
+  }
+
+  #begin(spec: CommandSpec, command: DecodedCommand): void {
+    const { context, limits, scripts } = this.#state;
+    context.begin(isLoggedRead(spec) && rulesAt(context.level).logsAnyRead ? this.#readLimits : limits);
+    // A cross-shard batch may have locked keys in this shard.
+    context.locks = this.#state.participant.lockingBatch;
+    context.isDiskFull = command.isDiskFull;
+    context.isOverCeiling = command.isOverCeiling;
+    // Reset the script state. `false` says that this command comes from the log, and is not a read outside the log.
+    scripts.begin(false);
+  }
+
+  /**
+   * Finds the size of the reply by a trial run, whose writes go to an overlay that is dropped. Returns undefined if the
+   * command may run. A limit of 0 needs no trial, and so never has a cache miss.
+   */
+  checkReplySize(
+    spec: RunnableSpec,
+    command: DecodedCommand,
+    slot: Slot,
+    bytesMax: number,
+  ): Reply | typeof ABORTED | undefined {
+    if (!mayHaveLargeReply(spec)) return undefined;
+    if (bytesMax === 0) return NO_ROOM_FOR_REPLY;
+    const { context } = this.#state;
+    this.#begin(spec, command);
+    const reply = runCommand(spec, new Overlay(context), slot, command.args);
+    this.workBytes += context.usedWorkBytes;
+    if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : undefined;
+    if (replyBytes(reply) <= bytesMax) return undefined;
+    coverageProbe("session: write refused for its reply");
+    return NO_ROOM_FOR_REPLY;
   }
 
   /** Runs a log operation. As in `run`, the result is ABORTED after a cache miss, whatever the handler has replied. */

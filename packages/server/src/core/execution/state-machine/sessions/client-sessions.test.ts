@@ -26,7 +26,7 @@ function run(sessions: ClientSessions, number: number, ackedBelow = 1, effect = 
   const known = sessions.check(ID, BASE + number, BASE + ackedBelow, SLOT, LEVEL_3);
   if (known !== undefined) return [known, false] as const;
   const reply = effect();
-  sessions.storeReply(ID, BASE + number, reply);
+  sessions.storeReply(ID, BASE + number, reply, LEVEL_2);
   return [reply, true] as const;
 }
 

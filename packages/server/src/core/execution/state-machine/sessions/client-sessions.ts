@@ -22,7 +22,7 @@ import { SessionClock } from "./session-clock.ts";
 
 /** A client process has one session with each shard that it writes to. A session takes about 300 bytes. */
 const CLIENT_SESSIONS_PER_GROUP_MAX = 50_000;
-/** The bytes of replies that all sessions together may keep. */
+/** The bytes of replies that all sessions together may keep. From level 10 on, `ReplyRoom` bounds the larger ones. */
 const CLIENT_SESSIONS_REPLY_BYTES_MAX: number = 64 * MIB;
 /** A session that stores less than this may store another reply, even when all sessions together are at their limit. */
 const CLIENT_SESSION_REPLY_BYTES_EXEMPT: number = 1 * KIB;
@@ -86,6 +86,11 @@ export const REPLY_NOT_KEPT: ErrorReply = errorReply(
   "the command took effect; its reply was too large to be kept",
 );
 
+const REPLY_ABANDONED = errorReply(
+  SESSION_ERROR.acknowledged,
+  "the command took effect; its reply was dropped while its session was idle",
+);
+
 /**
  * The sessions of client libraries that retry writes themselves (docs/formats/entry.md). They differ from
  * `NodeSessions` in three ways:
@@ -103,6 +108,8 @@ export class ClientSessions {
   readonly #limits: ClientSessionLimits;
   #clock: SessionClock;
   #replyBytes = 0;
+  readonly #smallBytes: number;
+  #roomBytes = 0;
   /** A session may have aliases: the id that is derived from its base, and its ids in earlier shards. */
   readonly #byAlias: Map<number, Set<ClientSession>> = new Map();
   /**
@@ -118,8 +125,13 @@ export class ClientSessions {
 
   static readonly rowPrefix: string = PREFIX;
 
-  /** `logTimeMs` is the log time of the stored state. */
-  constructor(logTimeMs: number, limits: ClientSessionLimits = CLIENT_SESSION_LIMITS) {
+  /** `logTimeMs` is the log time of the stored state. A reply of up to `smallBytes` is small. */
+  constructor(
+    logTimeMs: number,
+    limits: ClientSessionLimits = CLIENT_SESSION_LIMITS,
+    smallBytes: number = CLIENT_SESSION_REPLY_BYTES_EXEMPT,
+  ) {
+    this.#smallBytes = smallBytes;
     this.#clock = new SessionClock(logTimeMs);
     this.#limits = limits;
   }
@@ -130,6 +142,42 @@ export class ClientSessions {
 
   has(id: number): boolean {
     return this.#sessions.has(id);
+  }
+
+  /** The size of the stored replies that are not small. */
+  get roomBytes(): number {
+    return this.#roomBytes;
+  }
+
+  /** Whether the session stores a reply that is not small. */
+  holdsRoom(id: number): boolean {
+    return this.#roomOfSession(this.#sessions.get(id) as ClientSession) > 0;
+  }
+
+  #roomOf({ length }: Uint8Array): number {
+    return length > this.#smallBytes ? length : 0;
+  }
+
+  #roomOfSession({ replies }: ClientSession): number {
+    return [...(replies?.values() ?? NONE)].reduce((bytes, reply) => bytes + this.#roomOf(reply), 0);
+  }
+
+  /** Whether the client has acknowledged all writes before this one. */
+  isOldest(id: number, sequence: number): boolean {
+    return this.#sessions.get(id)?.ackedBelow === sequence;
+  }
+
+  /** Frees the room of the sessions that have been idle for longer than `idleMs`. */
+  dropAbandonedReplies(idleMs: number): void {
+    for (const session of this.#sessions.values()) {
+      if (this.#clock.nowMs - session.usedMs <= idleMs) return;
+      for (const [sequence, bytes] of session.replies ?? NONE) {
+        if (this.#roomOf(bytes) === 0) continue;
+        coverageProbe("client session: abandoned reply dropped");
+        this.#uncount(session, bytes);
+        this.#store(session, sequence, REPLY_ABANDONED);
+      }
+    }
   }
 
   /** Drops idle sessions. It is called before an entry with this log time is applied or continued. */
@@ -180,6 +228,7 @@ export class ClientSessions {
   #add(session: ClientSession): void {
     this.#sessions.set(session.id, session);
     this.#replyBytes += session.replyBytes;
+    this.#roomBytes += this.#roomOfSession(session);
     if (session.id >= FIRST_BASE_ID) this.#adoptedCount += 1;
     for (const alias of aliasesOf(session))
       this.#byAlias.set(alias, (this.#byAlias.get(alias) ?? new Set()).add(session));
@@ -278,22 +327,33 @@ export class ClientSessions {
       : undefined;
   }
 
-  storeReply(id: number, sequence: number, reply: Reply): void {
+  storeReply(id: number, sequence: number, reply: Reply, level: Level): void {
     const session = this.#sessions.get(id) as ClientSession;
+    const bytes = this.#store(session, sequence, reply);
+    if (this.#replyBytes <= this.#limits.replyBytesMax || bytes.length <= CLIENT_SESSION_REPLY_BYTES_EXEMPT) return;
+    if (rulesAt(level).refusesRepliesWithoutRoom) return;
+    coverageProbe("client session: reply not kept");
+    this.#uncount(session, bytes);
+    this.#store(session, sequence, REPLY_NOT_KEPT);
+  }
+
+  #store(session: ClientSession, sequence: number, reply: Reply): Uint8Array {
     this.#scratch.reset();
     encodeReply(this.#scratch, reply);
-    const { length } = this.#scratch;
-    if (length > CLIENT_SESSION_REPLY_BYTES_EXEMPT && this.#replyBytes + length > this.#limits.replyBytesMax) {
-      coverageProbe("client session: reply not kept");
-      this.#scratch.reset();
-      encodeReply(this.#scratch, REPLY_NOT_KEPT);
-    }
     const bytes = this.#scratch.copy();
-    this.#changed.add(id);
+    this.#changed.add(session.id);
     session.replies ??= new Map();
     session.replies.set(sequence, bytes);
     session.replyBytes += bytes.length;
     this.#replyBytes += bytes.length;
+    this.#roomBytes += this.#roomOf(bytes);
+    return bytes;
+  }
+
+  #uncount(session: ClientSession, bytes: Uint8Array): void {
+    session.replyBytes -= bytes.length;
+    this.#replyBytes -= bytes.length;
+    this.#roomBytes -= this.#roomOf(bytes);
   }
 
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
@@ -349,8 +409,7 @@ export class ClientSessions {
     for (const [sequence, bytes] of replies) {
       if (sequence >= below) continue;
       replies.delete(sequence);
-      session.replyBytes -= bytes.length;
-      this.#replyBytes -= bytes.length;
+      this.#uncount(session, bytes);
     }
     if (replies.size === 0) session.replies = undefined;
   }
@@ -358,6 +417,7 @@ export class ClientSessions {
   #drop(id: number): void {
     const session = this.#sessions.get(id) as ClientSession;
     this.#replyBytes -= session.replyBytes;
+    this.#roomBytes -= this.#roomOfSession(session);
     this.#sessions.delete(id);
     this.#changed.add(id);
     if (id >= FIRST_BASE_ID) this.#adoptedCount -= 1;

@@ -1,6 +1,6 @@
 import { assert, ByteReader, ByteWriter, coverageProbe } from "../../../base/index.ts";
 import type { LargeReplyLimits } from "../../admission/index.ts";
-import type { Reply } from "../../commands/index.ts";
+import { type Reply, withoutScriptCalls } from "../../commands/index.ts";
 import type { SystemRowWriter } from "../feature.ts";
 import { piecesOf, ReplyAssembler } from "../replies/reply-pieces.ts";
 
@@ -31,8 +31,7 @@ const byAge = (left: Kept, right: Kept): number =>
  * sessions for two reasons. A session's row stays small, and the session's later writes need not wait until the large
  * reply has been received. A reply is encoded only if a flush happens while it is kept.
  *
- * The oldest replies are dropped to make room for a new one. A retry that finds no reply still learns from its session
- * that the write took effect.
+ * A retry that finds no reply, because it has expired, still learns from its session that the write took effect.
  */
 export class KeptReplies {
   static readonly rowPrefix: string = PREFIX;
@@ -52,13 +51,25 @@ export class KeptReplies {
     return this.#kept.size;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  hasReplyOf(session: number): boolean {
+    return [...this.#kept.values()].some((kept) => kept.session === session);
+  }
+
   keep(session: number, sequence: number, reply: Reply, bytes: number, nowMs: number): void {
     coverageProbe("session: large reply kept");
+    this.#add({ session, sequence, keptMs: nowMs, bytes, contents: withoutScriptCalls(reply) });
+  }
+
+  /** Below level 10, the oldest replies are dropped until a new one of this size fits. */
+  evictFor(bytes: number): void {
     for (const oldest of [...this.#kept.values()].sort(byAge)) {
       if (this.#bytes + bytes <= this.#limits.keptBytesMax) break;
       this.drop(oldest.session, oldest.sequence);
     }
-    this.#add({ session, sequence, keptMs: nowMs, bytes, contents: reply });
   }
 
   get(session: number, sequence: number): Reply | undefined {
@@ -88,9 +99,9 @@ export class KeptReplies {
     }
   }
 
-  expire(logTimeMs: number): void {
+  expire(logTimeMs: number, ageMsMax: number = this.#limits.keptMs): void {
     for (const { session, sequence, keptMs } of this.#kept.values()) {
-      if (logTimeMs - keptMs > this.#limits.keptMs) this.drop(session, sequence);
+      if (logTimeMs - keptMs > ageMsMax) this.drop(session, sequence);
     }
   }
 

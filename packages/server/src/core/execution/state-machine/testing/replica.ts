@@ -22,12 +22,13 @@ import { shown } from "../../commands/testing/rows.ts";
 import type { ScriptDependencies } from "../../scripting/index.ts";
 import { initialSystemRows } from "../applied.ts";
 import type { RestartTracker } from "../cache-misses/restart-tracker.ts";
-import { EntryEncoder } from "../entry.ts";
+import { EntryEncoder, type SessionHeader } from "../entry.ts";
 import { LOWERING_CODEC } from "../features/log-time-format.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { type KeyList, type KeysToList } from "../keyspace/listed-slots.ts";
 import { encodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
+import { encodeSessionNumber } from "../sessions/client-sessions.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
 
@@ -51,6 +52,12 @@ export class Entries {
         encoder.add(opcode, SLOT, undefined, args);
       }
     });
+  }
+
+  /** Adds a write in a session. The line `open` opens a node's session, and `open BASE` that of a client. */
+  addNumbered(header: SessionHeader, line: string): Entry {
+    const [opcode, args] = parse(line);
+    return this.#add((encoder) => encoder.add(opcode, SLOT, header, args));
   }
 
   /** Adds one command whose arguments may have any bytes. */
@@ -85,6 +92,7 @@ function parse(line: string): [opcode: number, args: Uint8Array[]] {
     const [opcode, given] = parse(args.join(" "));
     return [LOGGED_READ_OPCODES_FROM + opcode, given];
   }
+  if (name === "open") return [Opcode.sessionOpen, args.map((base) => encodeSessionNumber(Number(base)))];
   if (name === "flushall") return [Opcode.clearKeys, []];
   if (name === "clear") return [Opcode.collectPages, []];
   if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];

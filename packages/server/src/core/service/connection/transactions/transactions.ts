@@ -40,6 +40,7 @@ import {
   boundsRounds,
   type Client,
   isExpensive,
+  limitsRoundReplies,
   PUBLISHES,
   type SharedState,
   type TransactionState,
@@ -448,7 +449,9 @@ export class Transactions implements TransactionState {
     const group = isCoordinated ? TO_COORDINATOR : node.shardOf(multi.location.slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     this.#shared.node.meter.add(handlingWorkOf(multi.encoder.bytes));
-    const argument = multi.encoder.finish(versions, untilMs, multi.namesDatabases);
+    // A proxy asks for bounds on a client's transaction only if it can send that again without them.
+    const isSplittable = (isRound || multi.isBounded) && multi.queue.length > 1 && limitsRoundReplies(node);
+    const argument = multi.encoder.finish(versions, untilMs, multi.namesDatabases, isSplittable);
     if (argument.length > multi.limits.transactionBytesMax) return transactionTooLarge(multi.limits);
     const { spec: shardSpec, location, queue } = multi;
     // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.

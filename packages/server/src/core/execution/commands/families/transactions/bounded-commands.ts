@@ -4,7 +4,7 @@
  * The only limit of a bounded script that may write is that it must not publish.
  */
 
-import { coverageProbe, KIB, type Slot } from "../../../../base/index.ts";
+import { coverageProbe, KIB, MIB, type Slot } from "../../../../base/index.ts";
 import { runCommand } from "../../machinery/events/recorder.ts";
 import { mayBeLong } from "../../machinery/limits/duration.ts";
 import { type ErrorReply, errorReply } from "../../machinery/replies/errors.ts";
@@ -45,6 +45,15 @@ export const roundLimitError = (spec: CommandSpec): ErrorReply =>
     ROUND_LIMIT,
     `${commandNumberOf(spec)} is the command that exceeds the limits of a round; nothing was done`,
   );
+
+/** The limit for the replies of a transaction that its sender can split, whatever its commands. Changing it needs a rule. */
+export const ROUND_REPLIES_BYTES_MAX: number = 4 * MIB;
+/** A refusal for that limit has this number in place of a command's. */
+export const WHOLE_ROUND = 0xffff;
+export const ROUND_REPLIES_TOO_LARGE: ErrorReply = errorReply(
+  ROUND_LIMIT,
+  `${WHOLE_ROUND} means that the replies of the round are too large together; nothing was done`,
+);
 
 /** Runs a command in the transaction's overlay. Returns undefined if it exceeds its limits. */
 export function runBounded(

@@ -1,4 +1,12 @@
-import { assert, type Level, rulesAt, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../../../base/index.ts";
+import {
+  assert,
+  type Level,
+  MIB,
+  rulesAt,
+  SherdError,
+  type Slot,
+  WORK_PER_ARGUMENT_BYTES,
+} from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { selectedDatabase } from "../../machinery/arguments/slots.ts";
 import { decodeTransaction, type Transaction } from "../../machinery/arguments/transaction-format.ts";
@@ -20,8 +28,9 @@ import {
   NIL_ARRAY,
   NO_KEYS,
   type Reply,
+  type TransactionProgress,
 } from "../../types.ts";
-import { roundLimitError, runBounded } from "./bounded-commands.ts";
+import { ROUND_REPLIES_BYTES_MAX, ROUND_REPLIES_TOO_LARGE, roundLimitError, runBounded } from "./bounded-commands.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
 /**
@@ -45,6 +54,15 @@ type Flags = CommandSpec["flags"];
 const MALFORMED = err("malformed transaction");
 const repliesTooLarge = (bytesMax: number): Reply =>
   err(`the transaction's replies exceed ${replyLimitText(bytesMax)}; nothing was done. Read less at once.`);
+
+/**
+ * Every replica builds the reply of a transaction that writes, so the smallest memory budget must hold it. The largest
+ * element does not count, because its command could return that by itself. Changing this limit needs a rule.
+ */
+const WRITE_REPLIES_BYTES_MAX = 64 * MIB;
+const WRITE_REPLIES_TOO_LARGE = err(
+  `the replies of a transaction that writes exceed ${WRITE_REPLIES_BYTES_MAX} bytes, not counting the largest; nothing was done. Read less at once, or read outside the transaction.`,
+);
 
 export function transactionCommands(commandOf: CommandOf): TransactionCommands {
   const inner: CommandOf = (opcode) => {
@@ -85,7 +103,7 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
       check: (args) => check(decodeMaybe(args), flags.includes("write")),
       run: (context, slot, args) =>
         rulesAt(context.level).appliesCommandByCommand
-          ? run(context, slot, decode(args))
+          ? run(context, slot, decode(args), flags.includes("write"))
           : runAtLevel1(context, slot, decode(args)),
     });
   return {
@@ -136,12 +154,33 @@ const fixedWorkOf = (args: readonly Uint8Array[], level: Level): number =>
     ? COMMAND_WORK_BYTES + args.length * ARGUMENT_WORK_BYTES
     : args.length * WORK_PER_ARGUMENT_BYTES;
 
+/** Adds a command's reply to the totals, and returns the transaction's error if they exceed a limit. */
+function countReply(
+  { level, replyBytesMax }: CommandContext,
+  progress: TransactionProgress,
+  reply: Reply,
+  isSplittable: boolean,
+  writes: boolean,
+): Reply | undefined {
+  const rules = rulesAt(level);
+  const bytes = rules.hasLargeReplies ? replyBytes(reply) : replyBytesBelowLevel3(reply);
+  progress.bytes += bytes;
+  progress.largestBytes = Math.max(progress.largestBytes, bytes);
+  if (isSplittable && progress.bytes > ROUND_REPLIES_BYTES_MAX) return ROUND_REPLIES_TOO_LARGE;
+  if (progress.bytes > replyBytesMax) return repliesTooLarge(replyBytesMax);
+  if (writes && rules.limitsTransactionReplies && progress.bytes - progress.largestBytes > WRITE_REPLIES_BYTES_MAX)
+    return WRITE_REPLIES_TOO_LARGE;
+  progress.objects += objectCountOf(reply);
+  const objectsMax = replyObjectsMax(replyBytesMax);
+  return progress.objects > objectsMax ? tooManyElements(objectsMax) : undefined;
+}
+
 /**
  * Runs a transaction. As in Redis, a failing command contributes its error as its reply, and the other commands still
  * take effect. If a command needs a row that is not in memory, the remaining commands still run, so that all missing
  * rows are fetched together. The transaction then aborts without committing.
  */
-function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply {
+function run(context: CommandContext, slot: Slot, transaction: Transaction, writes: boolean): Reply {
   const { slices } = context;
   let progress = slices?.progress;
   if (progress === undefined) {
@@ -151,6 +190,7 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
       rows: new Overlay(context),
       items: [],
       bytes: 0,
+      largestBytes: 0,
       boundedBytes: 0,
       objects: 0,
       isComplete: areWatchedUnchanged === true,
@@ -159,7 +199,6 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     };
   }
   const { rows, items, remaining } = progress;
-  const objectsMax = replyObjectsMax(context.replyBytesMax);
   // On the coordinator, SWAPDB can run inside the transaction, so each command must look up its database again.
   const ownDatabase = context.databases === undefined ? undefined : selectedDatabase(context, slot);
   for (progress.next ??= remaining.next(); progress.next.done !== true; progress.next = remaining.next()) {
@@ -184,10 +223,8 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     if (reply === undefined) return progress.isComplete ? roundLimitError(spec) : abortCommand();
     if (reply === ABORTED) progress.isComplete = false;
     if (reply === ABORTED || !progress.isComplete) continue;
-    progress.bytes += rulesAt(context.level).hasLargeReplies ? replyBytes(reply) : replyBytesBelowLevel3(reply);
-    if (progress.bytes > context.replyBytesMax) return repliesTooLarge(context.replyBytesMax);
-    progress.objects += objectCountOf(reply);
-    if (progress.objects > objectsMax) return tooManyElements(objectsMax);
+    const error = countReply(context, progress, reply, transaction.isSplittable, writes);
+    if (error !== undefined) return error;
     items.push(reply);
   }
   if (!progress.isComplete || slices?.mayCommit(rows.changes) === false) abortCommand();

@@ -2,7 +2,7 @@
  * A transaction is encoded as the single argument of an internal EXEC command (docs/formats/entry.md). A block is a u32
  * length followed by that many bytes.
  *
- *   u8 format version
+ *   u8 format version. Its highest bit is set if the sender can split the transaction.
  *   u32 number of watched keys, and for each: block key | u64 version of its row, or 0 if the key was missing
  *   u32 number of commands, and for each: u16 opcode | u32 number of arguments | a block for each argument
  *     The opcode of a bounded command has its highest bit set.
@@ -34,6 +34,7 @@ const WATCHED_HEADER_BYTES = 12;
 const FIXED_BYTES = 17;
 
 const BOUNDED = 0x8000;
+const SPLITTABLE = 0x80;
 
 const plainOpcodeOf = (opcode: number): number => opcode % BOUNDED;
 
@@ -50,6 +51,8 @@ export interface Transaction {
   /** The transaction is aborted from this log time on, because a field of a watched hash has expired. 0 means never. */
   readonly watchedUntilMs: number;
   readonly commands: QueuedCommands;
+  /** A proxy has made it of several commands or transactions, and can send them separately instead. */
+  readonly isSplittable: boolean;
 }
 
 /** Encodes the commands of a transaction as they are queued. Their arguments are copied. */
@@ -89,14 +92,14 @@ export class TransactionEncoder {
    * Returns the argument of the internal EXEC command. If all keys and commands use one database, the encoding omits
    * the databases, and the transaction runs in that of the EXEC command. `namesDatabases` includes them anyway.
    */
-  finish(watched: readonly Watched[], watchedUntilMs = 0, namesDatabases = false): Uint8Array {
+  finish(watched: readonly Watched[], watchedUntilMs = 0, namesDatabases = false, isSplittable = false): Uint8Array {
     const databases = [...watched.map(({ database = 0 }) => database), ...this.#databases];
     const isMixed = namesDatabases || databases.some((database) => database !== databases[0]);
     const watchedBytes = watched.reduce((sum, { key }) => sum + key.length + WATCHED_HEADER_BYTES, 0);
     // The buffer never has to grow, and is not copied again.
     const out = new ByteWriter(FIXED_BYTES + watchedBytes + this.bytes + databases.length);
     const format = watchedUntilMs > 0 ? VERSION_EXPIRY : isMixed ? VERSION_DATABASES : VERSION;
-    out.u8(format);
+    out.u8(isSplittable ? format + SPLITTABLE : format);
     out.u32(watched.length);
     for (const { key, version } of watched) {
       out.block(key);
@@ -113,6 +116,9 @@ export class TransactionEncoder {
 /** Returns the number of watched keys in a valid transaction. */
 export const watchedCountOf = (bytes: Uint8Array): number => u32At(bytes, 1);
 
+/** Returns `Transaction.isSplittable` of a valid transaction. */
+export const isSplittableTransaction = (bytes: Uint8Array): boolean => (bytes[0] as number) >= SPLITTABLE;
+
 /**
  * Decodes a transaction, whose keys and arguments are views of `bytes`. Returns undefined if the input is malformed or
  * contains an unknown opcode.
@@ -123,7 +129,7 @@ export function decodeTransaction(
 ): Transaction | undefined {
   const input = new ByteReader(bytes);
   try {
-    const format = input.u8();
+    const format = input.u8() % SPLITTABLE;
     if (format < VERSION || format > VERSION_EXPIRY) return undefined;
     const watched: Watched[] = [];
     for (let left = input.u32(); left > 0; left -= 1) watched.push({ key: input.block(), version: input.u64() });
@@ -144,6 +150,7 @@ export function decodeTransaction(
           ? watched
           : watched.map((key, position) => ({ ...key, database: databases[position] as number })),
       watchedUntilMs,
+      isSplittable: isSplittableTransaction(bytes),
       commands: new QueuedCommands(bytes, at, count, databases?.subarray(watched.length), commandOf),
     };
   } catch (error) {

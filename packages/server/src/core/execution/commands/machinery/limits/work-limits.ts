@@ -19,7 +19,6 @@ export interface WorkLimits {
   /**
    * Runs a part of the command that may do at most `workMax` of the remaining work, and load as many bytes of values.
    * Returns undefined if it needs more.
-   * Only the context of a whole command has this method, and not that of a transaction or script.
    */
   withinWork?<Result>(workMax: number, run: () => Result): Result | undefined;
   /** The maximum size of the reply, as measured by `replyBytes`. */

@@ -64,6 +64,13 @@ export function scriptCallsOf(reply: TracedReply): ScriptCalls | undefined {
   return all;
 }
 
+/** Returns the reply for a retry. Calls are attached only if the script has run for the very request that gets them. */
+export function withoutScriptCalls(reply: TracedReply): Reply {
+  if (scriptCallsOf(reply) === undefined) return reply;
+  const { scriptCalls: _calls, ...plain } = reply;
+  return plain.type === "array" ? { ...plain, items: plain.items.map(withoutScriptCalls) } : plain;
+}
+
 export function withDatabaseChanges(reply: Reply, changes: readonly string[]): Reply {
   const calls = scriptCallsOf(reply) ?? new ScriptCalls();
   // The empty list of a request that was not traced must not look complete.

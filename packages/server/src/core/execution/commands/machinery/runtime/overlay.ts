@@ -251,6 +251,10 @@ export class Overlay implements TransactionRows {
     return this.#base.charge(bytes);
   }
 
+  withinWork<Result>(workMax: number, run: () => Result): Result | undefined {
+    return this.#base.withinWork?.(workMax, run);
+  }
+
   chargeBuffered(bytes: number): void {
     this.#base.chargeBuffered?.(bytes);
   }

@@ -12,7 +12,7 @@ import {
   type Slot,
 } from "../../../../base/index.ts";
 import type { CommandSpec } from "../../types.ts";
-import { watchedCountOf } from "../arguments/transaction-format.ts";
+import { isSplittableTransaction, watchedCountOf } from "../arguments/transaction-format.ts";
 import { declaredKeysOf, exceedsKeyLimit, keysOf } from "../arguments/validate.ts";
 
 const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || keysIn !== undefined;
@@ -26,6 +26,7 @@ export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array
   if (databaseOf(slot) > 0) level = Math.max(level, firstLevelOf("hasDatabases"));
   if (hasMultiSlotFlag(slot) && hasKeys(spec)) level = Math.max(level, firstLevelOf("allowsKeysInSeveralSlots"));
   if (spec.commandsIn === undefined) return level;
+  if (isSplittableTransaction(args[0] as Uint8Array)) level = Math.max(level, firstLevelOf("limitsTransactionReplies"));
   let commands = 0;
   for (const part of spec.commandsIn(args)) {
     level = Math.max(level, levelOfOneCommand(part.spec, part.args));
