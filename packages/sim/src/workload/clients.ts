@@ -1,4 +1,4 @@
-import type { SimHost } from "../node/index.ts";
+import type { SimHost, Sizes } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { AtomicReadClient } from "./atomic-read-client.ts";
 import { type CounterClient, counterClients } from "./caching/index.ts";
@@ -21,6 +21,7 @@ import { StreamClient } from "./stream-client.ts";
 export interface Load {
   readonly clients: number;
   readonly retryingClients: number;
+  readonly sizes?: Pick<Sizes, "replyRoom">;
   readonly isFaultFree: boolean;
   /** Whether a client may send FLUSHALL, which the workloads over several shards and on moving keys do not expect. */
   readonly mayFlush: boolean;
@@ -120,7 +121,8 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   if (load.workloads?.includes("script-times") === true)
     for (const name of ["u1", "u2", "u3"]) clients.push(new ScriptTimeClient(name, world, hosts, recorder));
   for (let at = 1; at <= load.retryingClients; at += 1) {
-    clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1));
+    const habits = { pipelined: at === 1, fillsRoom: load.sizes?.replyRoom !== undefined };
+    clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), habits));
   }
   return hasCaches ? [...clients, ...counterClients(world, hosts, recorder, load.isFaultFree)] : clients;
 }

@@ -20,6 +20,9 @@ interface Pace {
 const SEPARATE: Pace = { lanes: 3, thinkMs: [1, 60], againMs: [1, 400] };
 /** The shared connection sets the pace, so that retries are sent together. */
 const PIPELINED: Pace = { lanes: 6, thinkMs: [0, 0], againMs: [0, 0] };
+/** The operations have short replies. This script changes nothing, and its reply takes much of a small room. */
+const LONG_REPLY = "return string.rep('x', 600)";
+const LONG_REPLY_PROBABILITY = 0.3;
 
 /** Whether a command is retried after this error, because it had no effect or its outcome is unknown. */
 const isRepeated = (error: { readonly kind: string; readonly text: string }): boolean =>
@@ -39,6 +42,7 @@ interface Shared {
   readonly recorder: Recorder;
   readonly mixture: Mixture;
   readonly pace: Pace;
+  readonly fillsRoom: boolean;
   /** By `scopeOf`. */
   readonly sessions: Map<number, Session>;
   /** Keys of one scope use the same session. */
@@ -59,12 +63,12 @@ export class RetryingClient {
     hosts: readonly SimHost[],
     recorder: Recorder,
     mixture: Mixture,
-    pipelined: boolean,
+    { pipelined, fillsRoom }: { readonly pipelined: boolean; readonly fillsRoom: boolean },
   ) {
     const { plan } = hosts[0] as SimHost;
     const scopeOf = pipelined ? (key: string): number => shardOf(plan, slotOf(key)) : slotOf;
     const pace = pipelined ? PIPELINED : SEPARATE;
-    const shared: Shared = { world, recorder, mixture, pace, sessions: new Map(), scopeOf };
+    const shared: Shared = { world, recorder, mixture, pace, fillsRoom, sessions: new Map(), scopeOf };
     const pipeline = pipelined
       ? new RetryConnection(name, world, world.random.stream(`line ${name}`), hosts, true)
       : undefined;
@@ -123,7 +127,25 @@ class Lane {
 
   #end(operation: Operation, outcome: Outcome): void {
     this.#shared.recorder.end(operation, outcome);
-    this.next();
+    if (this.#shared.fillsRoom && this.#random.chance(LONG_REPLY_PROBABILITY))
+      this.#takeRoom(operation.keys[0] as string);
+    else this.next();
+  }
+
+  /** Makes one attempt to have a long reply stored, which stays until the session's next write. */
+  #takeRoom(key: string): void {
+    const session = this.#shared.sessions.get(this.#shared.scopeOf(key));
+    if (session === undefined) return this.next();
+    session.last += 1;
+    const number = session.last;
+    session.open.add(number);
+    const numbers = [session.id, number, Math.min(...session.open)].map(String);
+    const end = (): true => {
+      session.open.delete(number);
+      this.next();
+      return true;
+    };
+    this.#line.ask(encodeCommand(["SHERD.ONCE", ...numbers, "EVAL", LONG_REPLY, "1", key]), end, end);
   }
 
   /** Sends the operation in the session of its scope, opening that session first if necessary. */
