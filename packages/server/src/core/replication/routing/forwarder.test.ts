@@ -43,6 +43,7 @@ import type { ForwardDependencies } from "./dependencies.ts";
 import { Forwarder } from "./forwarder.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS, SESSION_OVERTAKEN_MS } from "./limits.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";
+import { Timeouts } from "./timeouts.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
 
 const GROUP = groupId(1);
@@ -87,6 +88,7 @@ class Shard {
 let now: number;
 let queuedUntilMs: number;
 let anyPausedMs: number;
+let timeouts: Timeouts;
 let leader: NodeId | undefined;
 let sent: { to: NodeId; forward: Forward }[];
 let replies: Map<string, Reply>;
@@ -99,6 +101,7 @@ beforeEach(() => {
   now = 0;
   queuedUntilMs = Number.NEGATIVE_INFINITY;
   anyPausedMs = 0;
+  timeouts = new Timeouts();
   leader = A;
   sent = [];
   replies = new Map();
@@ -117,7 +120,10 @@ beforeEach(() => {
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader },
     fullLinks: { exchangesReports: () => true, queuedUntilMs: () => queuedUntilMs },
-    timeouts: { pausedMs: (clock: unknown) => (clock === "any" ? anyPausedMs : 0) },
+    timeouts: {
+      pausedMs: (clock: unknown, timeoutMs?: number) =>
+        clock === "any" ? anyPausedMs : clock === "busy" ? timeouts.pausedMs(clock, timeoutMs) : 0,
+    },
   };
   // No reply in these tests is large, so the receiver never uses the links.
   const receiver = new ReplyReceiver({ ...dependencies, links: undefined as never }, new ReplyMemory(), () => {});
@@ -324,6 +330,23 @@ function read(name: string, to: NodeId = A, retried: () => void = () => {}): voi
 
 const sentNames = (): string[] => sent.map(({ forward }) => utf8(forward.args[0]!));
 const namesOf = (items: readonly PendingRequest[]): string[] => items.map(({ args }) => utf8(args[0]!));
+
+test.each([
+  ["read", read],
+  ["write", write],
+])("a lost %s waits out a long command that follows it, but not one that has preceded it", (_, send) => {
+  const noShards = { current: { shards: [] } } as unknown as ForwardDependencies["map"];
+  const pass = (ms: number, isBusy: boolean): number => {
+    for (const untilMs = now + ms; now < untilMs; out.tick())
+      timeouts.tick((now += 50), isBusy, noShards, { delays: () => false });
+    return sent.splice(0).length;
+  };
+  pass(7_000, true);
+  send("lost");
+  expect(pass(FORWARD_RETRY_MS - 100, false)).toBe(1);
+  expect(pass(200, false)).toBe(1);
+  expect(pass(FORWARD_RETRY_MS + 100, true)).toBe(0);
+});
 
 test("reads whose leader is lost are rerouted in order", () => {
   read("r1");

@@ -246,7 +246,6 @@ export class IdempotentForwarder {
   tick(): void {
     const { env, fullLinks, timeouts, replicas } = this.#dependencies;
     const nowMs = env.monotonicMs();
-    const delayedNowMs = nowMs - timeouts.pausedMs("busy");
     // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
@@ -261,6 +260,7 @@ export class IdempotentForwarder {
       let queuedUntilMs: number | undefined;
       for (const item of inGroup.items) {
         queuedUntilMs ??= fullLinks.queuedUntilMs(item.target, group);
+        const delayedNowMs = nowMs - timeouts.pausedMs("busy", FORWARD_RETRY_MS + item.extraMs);
         if (!isLost(item, inGroup, queuedUntilMs, delayedNowMs)) continue;
         this.#sendAttempt(item);
       }

@@ -196,7 +196,8 @@ export class SessionForwarder {
         session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
       const { target, group } = session;
-      if (target !== undefined && seemsLost(session, fullLinks.queuedUntilMs(target, group), delayedNowMs))
+      const retryNowMs = nowMs - timeouts.pausedMs("busy", FORWARD_RETRY_MS + session.extraMs);
+      if (target !== undefined && seemsLost(session, fullLinks.queuedUntilMs(target, group), retryNowMs))
         this.#rewind(session);
       // A node has a session with every shard, and most are idle. Their next write looks up the leader.
       if (session.writes.length === 0 && !session.isOpening) session.target = undefined;
