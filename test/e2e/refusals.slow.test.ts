@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import {
   chmodSync,
   closeSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -75,6 +76,28 @@ test("a data directory of another cluster, of another node or of another format 
   await cluster.startAll();
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);
+});
+
+test("a copy from before a node's last start is refused at every start, and the original returns", async () => {
+  const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
+  const [data, aside] = [cluster.dataOf("node-2"), join(cluster.directory, "aside")];
+  const swap = (): void => {
+    renameSync(data, `${aside}.swapped`);
+    renameSync(aside, data);
+    renameSync(`${aside}.swapped`, aside);
+  };
+  await cluster.kill("node-2");
+  cpSync(data, aside, { recursive: true, filter: (path) => !statSync(path).isSocket() });
+  await cluster.start("node-2");
+  await cluster.kill("node-2");
+  swap();
+  for (const detail of [/runs on a copy of the directory of node node-2/, /at an earlier start/]) {
+    const output = await refusalOf(cluster.spawn("node-2"));
+    expect(output).toMatch(detail);
+    expect(output).toMatch(/SHERD_DATA_COPIED: .*Leave this one stopped.*from a backup/s);
+  }
+  swap();
+  await cluster.start("node-2");
 });
 
 test("files of another user are refused by the names of both users", (context) => {

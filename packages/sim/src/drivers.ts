@@ -1,6 +1,7 @@
 import { BROKEN_LINKS, playBrokenLinks, SPARSE_LINKS } from "./broken-links/index.ts";
 import { CLUSTER_SUMS, playClusterSums } from "./cluster-sums.ts";
 import { CONVOYS, playConvoys } from "./convoys.ts";
+import { COPIES, playCopies } from "./copies.ts";
 import { CUT_OFF, playCutOff } from "./cut-off/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
@@ -38,6 +39,7 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
   [BROKEN_LINKS]: playBrokenLinks,
   [CLUSTER_SUMS]: playClusterSums,
   [CONVOYS]: playConvoys,
+  [COPIES]: playCopies,
   [CUT_OFF]: playCutOff,
   [FAILED_COMMANDS]: playFailedCommands,
   [FAULTY_DISKS]: playFaultyDisks,

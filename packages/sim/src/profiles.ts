@@ -415,6 +415,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     proxies: 1,
   },
   lanes: scripted("clients of a proxy keep their own rights, database and order on shared connections"),
+  copies: scripted("copies of nodes start at other addresses, beside their originals"),
 };
 
 /** Returns each profile in turn, from seed 1 on. */

@@ -271,9 +271,9 @@ async function openNodeOn(
   },
 ): Promise<{ peers: Peers; node: Node }> {
   const { config, env, events } = parts;
-  const { nodeId, clusterId, directoryId, bootCounter, name, addresses, zone, machine } = config;
+  const { nodeId, clusterId, directoryId, bootCounter, starts, name, addresses, zone, machine } = config;
   const self: NodeInfo = { id: nodeId, name, addresses, bootCounter, directory: directoryId, zone, machine };
-  const identity = { nodeId, clusterId, directoryId, bootCounter, name, addresses };
+  const identity = { nodeId, clusterId, directoryId, bootCounter, starts, name, addresses };
   const membershipMarker = new MembershipMarker(config.dataDirectory, envOf("node", env).log);
   membershipMarker.onMap(parts.map);
   const credentials = peerCredentialsOf(config);
@@ -377,6 +377,7 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {
     if (code === "SHERD_NODE_REMOVED") this.#disk.writeFile(REMOVED, new Uint8Array(0));
     if (code === "SHERD_DATA_OLDER_COPY") this.#disk.writeFile(OUTDATED, new Uint8Array(0));
+    if (code === "SHERD_DATA_COPIED") this.#disk.writeFile(OUTDATED, utf8Bytes(code));
     this.#fatal(new SherdError(code, detail));
   };
 }

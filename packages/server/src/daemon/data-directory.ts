@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, readdirSync, rmSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { bootCounter, type ClusterId, SherdError } from "../core/base/index.ts";
+import { type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
 import { PEERS_FILE } from "../core/transport/index.ts";
 import type { ClusterFile } from "../planning/cluster-file.ts";
@@ -11,6 +11,7 @@ import { skipsSyncs } from "../platform/syncs.ts";
 import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import {
   asMember,
+  atNextStart,
   checkForeign,
   dataPaths,
   type Identity,
@@ -102,7 +103,7 @@ export async function openDataDirectory(
           discardBootstrapAttempt(path);
           write({ ...identity, plan });
         },
-        incrementBootCounter: () => write({ ...identity, bootCounter: bootCounter(identity.bootCounter + 1) }),
+        incrementBootCounter: () => write(atNextStart(identity)),
         writeRunFile: (changes) => {
           run = { ...run, ...changes };
           writeFileDurably(dataPaths(path).runFile, `${JSON.stringify(run, undefined, 2)}\n`);

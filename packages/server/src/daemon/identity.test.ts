@@ -8,7 +8,7 @@ import { LEVEL_1_DIRECTORY, NEW_DIRECTORY } from "../core/replication/cluster/in
 import { type ClusterFile, checkClusterFile } from "../planning/cluster-file.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
 import type { FileSystem } from "./durable-file.ts";
-import { checkForeign, type Identity, openIdentity, writeIdentity } from "./identity.ts";
+import { checkForeign, checkNotOutdated, type Identity, openIdentity, writeIdentity } from "./identity.ts";
 
 const file = checkClusterFile(
   {
@@ -66,8 +66,17 @@ test("a new directory is created, and reopened with a higher boot counter", () =
   expect(readdirSync(path).sort()).toEqual(["identity.json", "log", "logs", "store"]);
   expect(first.plan).toEqual(bootstrapPlan(file));
   const second = open();
-  expect(second).toEqual({ ...first, bootCounter: 2 });
+  expect(second).toEqual({ ...first, bootCounter: 2, starts: [...first.starts, expect.any(Number)] });
   expect(open().bootCounter).toBe(3);
+});
+
+test.each([
+  ["", "SHERD_DATA_OLDER_COPY"],
+  ["SHERD_DATA_COPIED", "SHERD_DATA_COPIED"],
+])("a refused directory with the marker %j keeps failing with %s", (marker, code) => {
+  open();
+  writeFileSync(join(path, "outdated"), marker);
+  expect(refusal(() => checkNotOutdated(path)).code).toBe(code);
 });
 
 test("creation resumes at the next start after a crash at any file system call", () => {
@@ -179,7 +188,7 @@ test("a directory of an older version keeps that version's layout until its leve
   const identityPath = join(path, "identity.json");
   const fields = ["format", "cluster", "node", "name", "directory", "bootCounter", "plan"];
   writeIdentity(path, { ...first, levels: LEVEL_1_DIRECTORY });
-  expect(open()).toEqual({ ...first, bootCounter: 2, levels: LEVEL_1_DIRECTORY });
+  expect(open()).toEqual({ ...first, bootCounter: 2, starts: [expect.any(Number)], levels: LEVEL_1_DIRECTORY });
   expect(Object.keys(JSON.parse(readFileSync(identityPath, "utf8")) as object)).toEqual(fields);
   const finished = { directoryLevel: 2, minPeerLevel: 2, deadNodes: [nodeId("d".repeat(40))] };
   writeIdentity(path, { ...first, levels: finished });

@@ -23,6 +23,7 @@ import {
   OUTDATED,
   type RecordedLevels,
 } from "../core/replication/cluster/index.ts";
+import { STARTS_MAX, type Starts, withStart } from "../core/transport/index.ts";
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "../planning/cluster-file.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
 import { clusterMapSchema, clusterMapToJson } from "../planning/plan-json.ts";
@@ -52,6 +53,8 @@ export interface Identity {
   readonly directory: DirectoryId;
   /** The number of this start. It is durable before the identity is returned. */
   readonly bootCounter: BootCounter;
+  /** Earlier releases drop this field when they count a start, so the list never has a gap. */
+  readonly starts: Starts;
   /**
    * The directory's format levels. `directoryLevel` is stored in the field `format`, which older releases check. So
    * they reject a directory whose level they do not know.
@@ -75,6 +78,7 @@ const identitySchema = z.object({
   name: z.string().min(1),
   directory: hexId.transform(directoryId),
   bootCounter: z.int().min(1).transform(bootCounter),
+  starts: z.array(z.uint32()).max(STARTS_MAX).default([]),
   plan: clusterMapSchema,
 });
 
@@ -106,14 +110,14 @@ export function notDataDirectory(path: string): SherdError {
 export const wasRemoved = (path: string): boolean => nodeFs.existsSync(join(path, REMOVED));
 
 /**
- * Throws if the cluster has refused the directory as an outdated copy. The cluster recognizes such a copy by its boot
+ * Throws if the cluster has refused the directory as a copy. The cluster recognizes an outdated copy by its boot
  * counter. Every start raises that counter, so a supervisor's restarts would otherwise get the copy accepted.
  */
 export function checkNotOutdated(path: string): void {
   const marker = join(path, OUTDATED);
   if (!nodeFs.existsSync(marker)) return;
   throw new SherdError(
-    "SHERD_DATA_OLDER_COPY",
+    nodeFs.readFileSync(marker, "utf8") === "SHERD_DATA_COPIED" ? "SHERD_DATA_COPIED" : "SHERD_DATA_OLDER_COPY",
     `The cluster has refused ${path} at an earlier start. Delete ${marker} only if the directories of all nodes are copies from the same moment.`,
   );
 }
@@ -172,15 +176,20 @@ export function openIdentity(
   const identityPath = join(path, IDENTITY_FILE);
   const found = fs.existsSync(identityPath) ? readIdentity(identityPath, fs) : undefined;
   if (found !== undefined) checkOwner(found, path, file, name);
-  const identity: Identity =
-    found === undefined ? newIdentity(file, name) : { ...found, bootCounter: bootCounter(found.bootCounter + 1) };
+  const identity = atNextStart(found ?? newIdentity(file, name));
   writeIdentity(path, identity, fs);
   return identity;
 }
 
+/** The caller must write the result before it uses it. */
+export function atNextStart(identity: Identity): Identity {
+  const starts = withStart(identity.starts, randomBytes(4).readUInt32LE());
+  return { ...identity, bootCounter: bootCounter(identity.bootCounter + 1), starts };
+}
+
 function newIdentity(file: ClusterFile | undefined, name: string): Identity {
   const directory = directoryId(randomBytes(20).toString("hex"));
-  const made = { name, directory, bootCounter: bootCounter(1), levels: NEW_DIRECTORY };
+  const made = { name, directory, bootCounter: bootCounter(0), starts: [], levels: NEW_DIRECTORY };
   if (file === undefined || !originalNodesOf(file).some((node) => node.name === name)) {
     const cluster = file?.cluster ?? NO_CLUSTER;
     return { ...made, cluster, node: memberIdOf(directory), plan: emptyMap(NO_CLUSTER) };
@@ -189,11 +198,11 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
 }
 
 /** The identity is durable when this function returns. */
-export function writeIdentity(path: string, { levels, ...identity }: Identity, fs: FileSystem = nodeFs): void {
+export function writeIdentity(path: string, { levels, starts, ...identity }: Identity, fs: FileSystem = nodeFs): void {
   if (skipsSyncs()) return writeFileDurably(dataPaths(path).identity, TEMPORARY_IDENTITY, fs);
   const { directoryLevel: format, minPeerLevel: least, deadNodes: without, createdLevel: created } = levels;
   // Keep the layout of release 0.1.0 for as long as that release may open the directory.
-  const levelFields = format === LEVEL_1 ? { format } : { format, least, without, created };
+  const levelFields = format === LEVEL_1 ? { format } : { format, least, without, created, starts };
   const json = { ...levelFields, ...identity, plan: clusterMapToJson(identity.plan) };
   writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
 }

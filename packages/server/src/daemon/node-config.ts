@@ -11,6 +11,7 @@ import {
 } from "../core/replication/cluster/index.ts";
 import type { DebugCommand, ReportedRole } from "../core/service/admin/index.ts";
 import type { ConsoleSettings } from "../core/service/console/index.ts";
+import type { Starts } from "../core/transport/index.ts";
 import type { ClusterFile } from "../planning/cluster-file.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -93,6 +94,7 @@ export interface NodeConfig extends GivenSettings {
   readonly directoryId: DirectoryId;
   /** The number of this start. It is already durable. */
   readonly bootCounter: BootCounter;
+  readonly starts: Starts;
   /** The format levels of the data directory. */
   readonly levels: DirectoryLevels;
   /** An absolute path that is locked for this process. Its subdirectories `log`, `store` and `logs` exist. */

@@ -168,6 +168,7 @@ async function run(
     ...(file !== undefined && { proof: joinTokenOf(file.cluster) }),
     directoryId: identity.directory,
     bootCounter: identity.bootCounter,
+    starts: identity.starts,
     levels: directory.levels,
     dataDirectory: directory.path,
     addresses,
@@ -221,8 +222,8 @@ function defaultsFromFile(
 
 /** The node may have joined its cluster since the first start, which has changed its ids. */
 function configForRestart(config: NodeConfig, directory: DataDirectory): NodeConfig {
-  const { node, plan, bootCounter } = directory.incrementBootCounter();
-  return { ...config, nodeId: node, clusterId: plan.clusterId, plan, bootCounter, joinState: undefined };
+  const { node, plan, bootCounter, starts } = directory.incrementBootCounter();
+  return { ...config, nodeId: node, clusterId: plan.clusterId, plan, bootCounter, starts, joinState: undefined };
 }
 
 async function serve(

@@ -93,6 +93,7 @@ export const INVARIANTS = [
   "a crowd of blocked clients shares its log entries",
   "an idle worker causes no log entry",
   "an old copy is refused",
+  "a copy beside its original is refused",
   "a stranger gets nothing from a cluster with a password",
   "every member gets the cluster's secret",
   "at most one leader per term",

@@ -3,6 +3,7 @@ import type { LogFinding } from "sherd/core/raft";
 import type { Sabotage } from "../node/index.ts";
 import { OLD_COPY } from "../old-copy.ts";
 import type { Bug } from "./bug.ts";
+import { copyBugs } from "./copy-bugs.ts";
 import { patched } from "./cross-shard-bugs.ts";
 import { historyBugs } from "./history-bugs.ts";
 
@@ -16,6 +17,7 @@ const ignoring = (kind: LogFinding["kind"]): Sabotage =>
 /** Bugs in the handling of a node that was restored from an old copy. */
 export const oldCopyBugs: readonly Bug[] = [
   ...historyBugs,
+  ...copyBugs,
   {
     name: "old-copy-accepted",
     what: "a node goes on although a heartbeat shows that it has lost acknowledged entries",

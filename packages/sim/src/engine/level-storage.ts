@@ -104,10 +104,10 @@ export class LevelStorage implements Storage {
     return this.#files.spoilBlock(contents, random);
   }
 
-  copy(): () => void {
+  copy(): (target: Storage) => void {
     const files = this.#files.copy();
-    return () => {
-      this.#files = files;
+    return (target) => {
+      (target as LevelStorage).#files = files;
     };
   }
 

@@ -66,10 +66,10 @@ export class MemoryStorage implements Storage {
     return this.loseRows(random);
   }
 
-  copy(): () => void {
+  copy(): (target: Storage) => void {
     const image = this.#engine?.copy() ?? this.#image;
-    return () => {
-      this.#image = image;
+    return (target) => {
+      (target as MemoryStorage).#image = image;
     };
   }
 

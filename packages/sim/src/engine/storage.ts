@@ -56,8 +56,8 @@ export interface Storage {
   loseRows(random: Random): boolean;
   /** Spoils a whole block of any file. Returns false if nothing has changed. */
   spoilBlock(contents: BadContents, random: Random): boolean;
-  /** Copies the stored data. The result restores the copy, once, while no process is running. */
-  copy(): () => void;
+  /** Copies the stored data. The result restores the copy in a storage of the same kind, once, while no process uses that. */
+  copy(): (target: Storage) => void;
   /** Discards all data, as with a new disk. No process may be running. */
   clear(): void;
 }

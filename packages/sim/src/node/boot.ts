@@ -29,7 +29,15 @@ import { laneOf } from "sherd/core/replication/messages";
 import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { openStore, type Store } from "sherd/core/storage/store";
 import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
-import { JoinClient, openPeers, type PeerCredentials, type Peers, type PeersHandler } from "sherd/core/transport";
+import {
+  JoinClient,
+  openPeers,
+  type PeerCredentials,
+  type Peers,
+  type PeersHandler,
+  type Starts,
+  withStart,
+} from "sherd/core/transport";
 import { faultyLinks } from "../network/index.ts";
 import { type Random } from "../world/index.ts";
 import { FalseAlarms } from "./comparisons.ts";
@@ -62,6 +70,8 @@ export interface BootOptions extends SimHostOptions {
   readonly releaseLevel: Level;
   /** The node with its current addresses. */
   readonly self: NodeInfo;
+  /** The id under which the network knows the host. */
+  readonly networkId: NodeId;
   /** The peer addresses of other nodes, as `sherd start` passes them. */
   readonly seeds: readonly string[];
   /** If undefined, a new data directory bootstraps from the plan without sending join requests. */
@@ -82,14 +92,15 @@ interface Parts {
   readonly log: Log;
   readonly store: Store;
   readonly self: NodeInfo & { readonly directory: DirectoryId };
+  readonly starts: Starts;
   readonly levels: DirectoryLevels;
   readonly events: LateEvents;
 }
 
 /** Refuses a corrupt file, as `daemon/identity.ts` does. */
-function decodeIdentity(bytes: Uint8Array): [DirectoryId, number, RecordedLevels] {
+function decodeIdentity(bytes: Uint8Array): [DirectoryId, number, RecordedLevels, Starts?] {
   try {
-    return JSON.parse(utf8(bytes)) as [DirectoryId, number, RecordedLevels];
+    return JSON.parse(utf8(bytes)) as [DirectoryId, number, RecordedLevels, Starts?];
   } catch (cause) {
     throw new SherdError("SHERD_DATA_FORMAT", `${IDENTITY} is corrupt.`, { cause });
   }
@@ -108,7 +119,7 @@ export class Boot {
   start(): void {
     const { world, process, clocks, random, disk, engine, sabotage, sizes, watcher } = this.#options;
     const env = new SimEnv(world, process, clocks, random.stream("env"));
-    const { self, levels } = this.#identify();
+    const { self, starts, levels } = this.#identify();
     const events = new LateEvents(this.#options);
     const mustExist = disk.readFile(BOOTSTRAPPED) !== undefined;
     openLog(env, disk, { ...sizes.log, mustExist, bootCounter: self.bootCounter }, events, (opened) => {
@@ -125,7 +136,7 @@ export class Boot {
         (found) => {
           const store = sabotage?.store?.(found, this.#at) ?? found;
           env.pass = () => store.runIteration();
-          this.#open({ env, log, store, self, levels, events });
+          this.#open({ env, log, store, self, starts, levels, events });
           env.requestIteration();
         },
       );
@@ -133,10 +144,10 @@ export class Boot {
   }
 
   /** Loads the data directory's identity and increments its boot counter. A new directory gets a new identity. */
-  #identify(): Pick<Parts, "self" | "levels"> {
+  #identify(): Pick<Parts, "self" | "starts" | "levels"> {
     const { disk, self, random, newDirectoryLevels, releaseLevel, sabotage } = this.#options;
     const found = disk.readFile(IDENTITY);
-    const [directory, boots, recorded] =
+    const [directory, boots, recorded, earlier = []] =
       found === undefined
         ? [
             directoryId(Array.from({ length: 5 }, () => random.u32().toString(16).padStart(8, "0")).join("")),
@@ -144,11 +155,13 @@ export class Boot {
             newDirectoryLevels,
           ]
         : decodeIdentity(found);
+    const starts = withStart(earlier, random.stream("start id").u32());
     const write = (levels: RecordedLevels): void =>
-      disk.writeFile(IDENTITY, utf8Bytes(JSON.stringify([directory, boots + 1, levels])));
+      disk.writeFile(IDENTITY, utf8Bytes(JSON.stringify([directory, boots + 1, levels, starts])));
     write(recorded);
     return {
       self: { ...self, directory, bootCounter: bootCounter(boots + 1) },
+      starts,
       // An older release would refuse a directory with a higher marker, so assume that the operator starts a newer one.
       levels: new DirectoryLevels(
         recorded,
@@ -159,12 +172,12 @@ export class Boot {
   }
 
   #open(parts: Parts): void {
-    const { process, disk, network, joinState } = this.#options;
+    const { process, disk, network, networkId, joinState } = this.#options;
     const { self } = parts;
     if (disk.readFile(OUTDATED) !== undefined) throw new SherdError("SHERD_DATA_OLDER_COPY", "It was refused before.");
     const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
     const { host, peerPort } = self.addresses;
-    const bound = network.bind(self.id, `${host}:${peerPort}`, (body) => process.run(body));
+    const bound = network.bind(networkId, `${host}:${peerPort}`, (body) => process.run(body));
     const open = (): void => this.#openNode(parts, bound, bootstrapped);
     if (joinState === undefined || bootstrapped) open();
     else this.#askWhetherToBootstrap(parts, bound, joinState, open);
@@ -198,7 +211,7 @@ export class Boot {
     this.#after(TICK_MS, tick);
   }
 
-  #openNode({ env, log, store, self, levels, events }: Parts, bound: Network, bootstrapped: boolean): void {
+  #openNode({ env, log, store, self, starts, levels, events }: Parts, bound: Network, bootstrapped: boolean): void {
     const { world, process, plan, wasm, watcher, disk, sabotage, network, random, seeds, sizes, joinState } =
       this.#options;
     const core = createRaftCore(
@@ -211,7 +224,7 @@ export class Boot {
     );
     const raft = observeRaft(sabotage?.raft?.(core, this.#at) ?? core, watcher, log, store);
     const run = (body: () => void): void => process.run(body);
-    const identity = { ...self, nodeId: self.id, clusterId: plan.clusterId, directoryId: self.directory };
+    const identity = { ...self, starts, nodeId: self.id, clusterId: plan.clusterId, directoryId: self.directory };
     const savedMap = new SavedMap(disk);
     const map = savedMap.startFrom(plan);
     const credentials = { ...this.#options.credentials, isFounding: !bootstrapped && plan.nodes.size > 0 };

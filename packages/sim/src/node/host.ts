@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { assert, type LargeRequestLimits, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
 import { type ApplyMarker, type ApplyPosition } from "sherd/core/env";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
@@ -26,6 +25,7 @@ import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
 import type { Sabotage } from "./sabotage.ts";
+import { FACTS, secretsFrom } from "./server-facts.ts";
 import { withShortSnapshotReads } from "./short-snapshot-reads.ts";
 import { SlowApplying } from "./slow-applying.ts";
 import type { NodeWatcher } from "./watcher.ts";
@@ -90,27 +90,6 @@ export interface HostProxy {
   accept(socket: ClientSocket): Pick<Connection, "onData" | "onEnd" | "onClose"> | undefined;
 }
 
-/** Placeholder values for INFO, which simulated clients never send. */
-const FACTS: Omit<ServerInfo, "secrets"> = {
-  version: "0.0.0",
-  processId: 1,
-  system: "simulated",
-  nodeVersion: "0",
-  wallMs: () => 0,
-  uptimeMs: () => 0,
-  memory: () => ({ residentBytes: 0, heapBytes: 0 }),
-  memoryBytes: 0,
-  cpu: () => ({ userSeconds: 0, systemSeconds: 0 }),
-  directory: "",
-  debugCommand: "no",
-  stall: () => {},
-  respPortMode: "cluster",
-};
-/** Only runs with searches get random bytes, because the ids of searches must differ between processes. */
-const secretsFrom = (random: Random | undefined): ServerInfo["secrets"] => ({
-  sha256Hex: (bytes) => createHash("sha256").update(bytes).digest("hex"),
-  randomBytes: (count) => Uint8Array.from({ length: count }, () => random?.u32() ?? 0),
-});
 /**
  * The probability that a power failure corrupts the engine's own log. The disk still counts as intact, because the node
  * replays the lost writes from its WAL.
@@ -123,6 +102,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "SHERD_STORE_DAMAGED",
   "SHERD_DATA_EMPTIED",
   "SHERD_DATA_OLDER_COPY",
+  "SHERD_DATA_COPIED",
 ]);
 /** The error codes with which a node may exit if it names a file that is corrupt. */
 const UNREADABLE_FILE: ReadonlySet<string> = new Set(["SHERD_DATA_FORMAT", "SHERD_PEERS_DAMAGED"]);
@@ -176,6 +156,7 @@ export class SimHost {
   /** All host names that this host has ever had. */
   readonly #hosts: Set<string> = new Set();
   #moves = 0;
+  #isCopy = false;
   #starts = 0;
   /** The content of the `ApplyMarker`, which a power failure erases. */
   #applying: ApplyPosition | undefined;
@@ -316,15 +297,28 @@ export class SimHost {
     this.#storage.clear();
   }
 
-  /** Takes a volume snapshot, also of a running node. The result restores it, once, while no process is running. */
-  copyDisk(): () => void {
+  /** A copy keeps the id of its own host, so that the network can tell it from its original. */
+  get #networkId(): NodeInfo["id"] {
+    return (this.#isCopy ? this.#options.info : this.#info).id;
+  }
+
+  /** Gives this spare host a volume snapshot of `original`. It then starts as that node, at its own address. */
+  becomeCopyOf(original: SimHost): void {
+    original.copyDisk(this)();
+    this.#isCopy = true;
+    this.#info = { ...original.info, addresses: this.#info.addresses };
+    this.plan = original.plan;
+  }
+
+  /** Takes a volume snapshot, also of a running node. The result restores it on `target`, once, while no process runs there. */
+  copyDisk(target: SimHost = this): () => void {
     const files = this.disk.paths().map((path) => [path, this.disk.bytes(path).slice()] as const);
     const restoreEngine = this.#storage.copy();
     return () => {
-      this.emptyDisk();
-      this.mayHaveLostData = true;
-      for (const [path, bytes] of files) this.disk.put(path, bytes);
-      restoreEngine();
+      target.emptyDisk();
+      target.mayHaveLostData = true;
+      for (const [path, bytes] of files) target.disk.put(path, bytes);
+      restoreEngine(target.#storage);
     };
   }
 
@@ -402,7 +396,7 @@ export class SimHost {
 
   #ended(kind: CrashKind): void {
     this.#errors.clear();
-    this.#options.network.unbind(this.info.id, kind === "process");
+    this.#options.network.unbind(this.#networkId, kind === "process");
     this.disk.crash(kind);
     if (kind === "power") this.#applying = undefined;
     this.#storage.crash(kind, kind === "power" && this.#engineRandom.chance(CORRUPT_ENGINE_LOG_PROBABILITY));
@@ -442,6 +436,7 @@ export class SimHost {
       applyMarker: this.#openMarker(process),
       releaseLevel: this.releaseLevel,
       self: this.info,
+      networkId: this.#networkId,
       seeds: this.seeds,
       joinState: this.joinState,
       credentials: this.credentials,

@@ -15,7 +15,9 @@ export const errorCatalogue = {
   SHERD_DATA_EMPTIED:
     "This is not the data directory with which the node ran before. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). Only if you want to delete all data and begin again, empty the directories of all nodes, and run `sherd permit` for them.",
   SHERD_DATA_OLDER_COPY:
-    "This directory is an outdated copy. The node has run since the copy was made, so the copy lacks Raft votes and log entries. Start with the newest directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
+    "This directory is an outdated copy. The node has run since the copy was made, so the copy lacks Raft votes and log entries. If the node runs elsewhere, leave this copy stopped, and make a test system from a backup instead. Otherwise start with the newest directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
+  SHERD_DATA_COPIED:
+    "The cluster uses another copy of this directory, and two copies of one node could lose acknowledged writes. Leave this one stopped, and change nothing on the running nodes. To make a test system, start a new cluster, and fill it from a backup with `sherd restore`. If this is the directory that you meant to use, keep it (docs/run/operations.md, Copies of a cluster).",
   SHERD_DATA_OUTLIVED:
     "The cluster was bootstrapped again while this node was down, so the node's data belongs to the previous cluster. Start the node with an empty directory to join the new cluster. Keep the old directory if you may need its data: the other nodes do not have it.",
   SHERD_JOIN_REFUSED:
@@ -80,7 +82,7 @@ export const errorCatalogue = {
   SHERD_LEVEL_NOT_YET:
     "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/run/upgrade.md).",
   SHERD_PEER_SAME_ID:
-    "Another process with a different data directory uses this node's id. Stop the process that does not belong to the cluster.",
+    "Two processes with different data directories, or with copies of one, use the same node id. Stop the process that does not belong to the cluster. If a node has just moved to another address, this ends by itself.",
   SHERD_PEER_SECRET:
     "A cluster with a password and without node certificates connects only nodes that prove its secret. Give all nodes of a new cluster the same requirePass or aclFile, and the same version of sherd. Start a node that is new to a running cluster with the output of `sherd cluster token` in SHERD_JOIN_TOKEN. If the address is not that of your node, another program is using the peer port (docs/guide/security.md, Nodes without certificates).",
   SHERD_PEERS_DAMAGED:

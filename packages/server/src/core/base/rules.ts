@@ -378,6 +378,8 @@ const FIRST_LEVELS = {
   // Level 10: peers
   /** The map has a secret, which peers prove to each other if the cluster has a password. Join tokens are not sent. */
   hasPeerSecret: 10,
+  /** A hello lists the ids of its directory's latest starts, and its sender understands the refusal of a copy. */
+  identifiesStarts: 10,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -104,6 +104,7 @@ test("golden bytes", async () => {
     hello: frame((out) => writeHello(out, hello)),
     "hello-with-levels": frame((out) => writeHello(out, { ...hello, levels })),
     "hello-begun": frame((out) => writeHello(out, { ...hello, levels: { ...levels, isBootstrapped: true } })),
+    "hello-with-starts": frame((out) => writeHello(out, { ...hello, levels: { ...levels, starts: [1, 0xffff_fffe] } })),
     refusal: frame((out) => writeRefusal(out, refusal)),
     messages,
     gossip: frame(gossipBody),

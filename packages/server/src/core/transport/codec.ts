@@ -19,6 +19,7 @@ import {
   utf8Bytes,
 } from "../base/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
+import { type Starts, startsFromText, startsToText } from "./starts.ts";
 
 /** Maximum length of a node's name in UTF-8 bytes: peer frames store the length in one byte. */
 const NODE_NAME_BYTES_MAX = 255;
@@ -72,6 +73,8 @@ interface HelloLevels {
   readonly minPeerLevel: Level;
   /** True if enough peers know the sender's directory id, so its replicas may have voted or acknowledged entries. */
   readonly isBootstrapped: boolean;
+  /** Missing if the sender lacks the rule `identifiesStarts`. */
+  readonly starts?: Starts;
 }
 
 export interface Refusal {
@@ -91,6 +94,7 @@ const REFUSAL_CODES: readonly ErrorCode[] = [
   "SHERD_NODE_REMOVED",
   "SHERD_DATA_OUTLIVED",
   "SHERD_PEER_SECRET",
+  "SHERD_DATA_COPIED",
 ];
 /** A node that is refused with one of these codes must shut down. */
 export const FATAL_REFUSALS: ReadonlySet<ErrorCode> = new Set([
@@ -99,6 +103,7 @@ export const FATAL_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   "SHERD_LEVEL_TOO_LOW",
   "SHERD_NODE_REMOVED",
   "SHERD_DATA_OUTLIVED",
+  "SHERD_DATA_COPIED",
 ]);
 
 const DETAIL_BYTES_MAX = 1_024;
@@ -237,9 +242,9 @@ export function readPreamble(bytes: Uint8Array): number | undefined {
 /**
  * The hello of release 0.1.0 has no room for new fields, so the format levels are disguised as one more gossip record.
  * The record describes the sender with boot counter 0, which that release ignores as outdated. Two port fields hold the
- * levels, and a third holds the bootstrap flag.
+ * levels, and a third holds the bootstrap flag. The name holds the ids of the sender's starts.
  */
-function levelsAsNode({ id }: NodeInfo, { newest, minPeerLevel, isBootstrapped }: HelloLevels): NodeInfo {
+function levelsAsNode({ id }: NodeInfo, { newest, minPeerLevel, isBootstrapped, starts = [] }: HelloLevels): NodeInfo {
   const ports = {
     peerPort: newest,
     respPort: minPeerLevel,
@@ -248,7 +253,7 @@ function levelsAsNode({ id }: NodeInfo, { newest, minPeerLevel, isBootstrapped }
     httpPort: 0,
   };
   const addresses = { host: "", ...ports };
-  return { id, name: "", addresses, bootCounter: bootCounter(0), directory: undefined };
+  return { id, name: startsToText(starts), addresses, bootCounter: bootCounter(0), directory: undefined };
 }
 
 export function writeHello(out: ByteWriter, hello: Hello): void {
@@ -272,7 +277,9 @@ export function readHello(body: Uint8Array): Hello {
     const { directory } = sender;
     if (directory === undefined) throw new MalformedPeerBytes("a hello without a directory id");
     const nodes = readNodes(input);
-    const levels = nodes.find(({ id, bootCounter: boot }) => id === sender.id && boot === 0)?.addresses;
+    const record = nodes.find(({ id, bootCounter: boot }) => id === sender.id && boot === 0);
+    const levels = record?.addresses;
+    const starts = startsFromText(record?.name ?? "");
     return {
       cluster,
       expected: expected === undefined ? undefined : nodeId(expected),
@@ -282,6 +289,7 @@ export function readHello(body: Uint8Array): Hello {
         newest: levels.peerPort,
         minPeerLevel: levels.respPort,
         isBootstrapped: levels.clusterPort === 1,
+        ...(starts.length > 0 && { starts }),
       },
     };
   });

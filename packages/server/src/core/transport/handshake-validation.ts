@@ -2,9 +2,12 @@ import type { ErrorCode, NodeId } from "../base/index.ts";
 import { type DirectoryLevels, type NodeInfo, wipedNodesMax } from "../replication/cluster/index.ts";
 import type { ClusterIdCheck } from "./cluster-id-check.ts";
 import type { Hello } from "./codec.ts";
+import type { CopyGuard, Suspicion } from "./copy-guard.ts";
 import { adoptRequiredLevel, advertisedLevels, tooOld } from "./levels.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
+import type { Starts } from "./starts.ts";
 import type { PeerStream } from "./stream.ts";
+import type { PeersOptions } from "./types.ts";
 
 interface Rejection {
   readonly code: ErrorCode;
@@ -20,6 +23,7 @@ interface Rejection {
  */
 export type HandshakeResult =
   | { readonly kind: "accept" }
+  | Suspicion
   | { readonly kind: "reply only"; readonly why: string }
   | (Rejection & { readonly kind: "refuse" | "shut down" });
 
@@ -41,7 +45,9 @@ const TOO_NEW = "it requires a newer version of sherd on this node";
 export class HandshakeValidator {
   readonly #clusterIds: ClusterIdCheck;
   readonly #registry: PeerRegistry;
+  readonly #copies: CopyGuard;
   readonly #levels: DirectoryLevels;
+  readonly #starts: Starts;
   readonly #isBootstrapped: () => boolean;
   /** Names of the nodes that were seen in the other incarnation. */
   readonly #otherIncarnation: Map<NodeId, string> = new Map();
@@ -50,17 +56,20 @@ export class HandshakeValidator {
   constructor(
     clusterIds: ClusterIdCheck,
     registry: PeerRegistry,
-    levels: DirectoryLevels,
+    copies: CopyGuard,
+    { levels, self }: PeersOptions,
     isBootstrapped: () => boolean,
   ) {
     this.#clusterIds = clusterIds;
     this.#registry = registry;
+    this.#copies = copies;
     this.#levels = levels;
+    this.#starts = self.starts ?? [];
     this.#isBootstrapped = isBootstrapped;
   }
 
   get advertisedLevels(): Hello["levels"] {
-    return advertisedLevels(this.#levels, this.#isBootstrapped());
+    return advertisedLevels(this.#levels, this.#isBootstrapped(), this.#starts);
   }
 
   /** `members` is the number of nodes in the cluster. */
@@ -78,6 +87,9 @@ export class HandshakeValidator {
       return isCurrent
         ? { kind: "refuse", ...staleIncarnation(sender) }
         : { kind: "reply only", why: OTHER_INCARNATION };
+    // A copy must neither stop this node nor raise its level.
+    const suspicion = this.#copies.screen(stream, hello);
+    if (suspicion !== undefined) return suspicion;
     // This check comes before the sender is recorded. A node that must shut down should not store the sender's
     // directory id, which may be outdated when this node next starts.
     const ownConflict = this.#registry.checkSelf(gossip);

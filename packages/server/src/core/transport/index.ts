@@ -32,6 +32,7 @@
  * - A node that has the secret of a cluster with a password sends no hello to, and acts on no frame of, a peer that has
  *   shown neither a certificate nor a key.
  * - A node that presents an unexpected directory id or an older boot counter is refused and told why.
+ * - Neither a hello, gossip nor a map replaces a peer that still runs, and a copy of its directory is refused (`copy-guard.ts`).
  * - A link carries messages only while it is up at one of its ends, so Raft and routing agree on which links work.
  * - A relay connects only members, over one hop, and holds a bounded number of their bytes.
  * - Malformed input can do no more than close its connection.
@@ -40,8 +41,10 @@
  *
  * This folder does not interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
+export { CopyGuard } from "./copy-guard.ts";
 export { DirectProbe } from "./direct-probe.ts";
 export { JoinClient, type JoinKeys } from "./join-client.ts";
+export { KnownStarts } from "./known-starts.ts";
 export { Backoff, Link } from "./link.ts";
 export { PeerGate } from "./peer-gate.ts";
 export { PEERS_FILE } from "./peer-registry.ts";
@@ -50,4 +53,5 @@ export { RouteTable } from "./route-table.ts";
 export { readSavedSecret, SECRET_FILE, saveSecret } from "./secret-file.ts";
 export { SendQueue } from "./send-queue.ts";
 export { SendWindow } from "./send-window.ts";
+export { STARTS_MAX, type Starts, withStart } from "./starts.ts";
 export type { PeerCredentials, Peers, PeersHandler } from "./types.ts";

@@ -1,13 +1,18 @@
-import { type ErrorCode, LEVEL_1 } from "../base/index.ts";
+import { type ErrorCode, LEVEL_1, rulesAt } from "../base/index.ts";
 import type { DirectoryLevels } from "../replication/cluster/index.ts";
 import type { Hello } from "./codec.ts";
+import type { Starts } from "./starts.ts";
 import type { PeerStream } from "./stream.ts";
 
 /** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
 export const advertisedLevels = (
   { newest, minPeerLevel }: DirectoryLevels,
   isBootstrapped: boolean,
-): Hello["levels"] => (newest === LEVEL_1 ? undefined : { newest, minPeerLevel, isBootstrapped });
+  starts: Starts,
+): Hello["levels"] =>
+  newest === LEVEL_1
+    ? undefined
+    : { newest, minPeerLevel, isBootstrapped, ...(rulesAt(newest).identifiesStarts && { starts }) };
 
 /**
  * Records durably in the data directory that the cluster uses the format level that the sender requires. Data of a

@@ -1,5 +1,6 @@
 import { assert, NODES_MAX, type NodeId, type RateLimitedLog } from "../base/index.ts";
 import type { CloseReason, Env } from "../env/index.ts";
+import type { NodeInfo } from "../replication/cluster/index.ts";
 import { Link, peerAddress } from "./link.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
 import type { Routes } from "./relay-codec.ts";
@@ -98,12 +99,22 @@ export class LinkTable {
     this.#dirty = [];
   }
 
+  /**
+   * True if the record names a later start of a connected peer. That may be the start of a copy, so gossip and maps must
+   * not replace the peer. After a real restart, the node introduces itself.
+   */
+  wouldReplacePeer({ id, directory, bootCounter }: NodeInfo): boolean {
+    const peer = this.#links.get(id)?.peer;
+    return peer !== undefined && (directory ?? peer.directory) === peer.directory && bootCounter > peer.bootCounter;
+  }
+
   /** Creates a link to every member, and reconnects to those of which the map has newer information. */
   setMembers({ nodes }: PeersMap): void {
     assert(nodes.size <= NODES_MAX, "a cluster has a bounded number of nodes");
     const others = [...nodes.values()].filter((member) => member.id !== this.#deps.self);
     this.#members = new Set(others.map((member) => member.id));
     for (const member of others) {
+      if (this.wouldReplacePeer(member)) continue;
       const learned = this.#deps.registry.learnFromMap(member);
       this.getOrCreate(member.id);
       if (learned === "updated") this.reconnect(member.id);

@@ -80,6 +80,7 @@ export class Link {
   /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
   #pingedMs = 0;
+  #hasOutgoingEnded = false;
   /** A message that backpressure has held back. It tells the peer that this node's event loop is running again. */
   #unsentBusyEnd: Uint8Array | undefined;
   /** True if the link has been given messages since the last `Peers.writeQueued`. */
@@ -183,6 +184,15 @@ export class Link {
     return this.#addresses[0];
   }
 
+  /** The process with which a stream has completed its handshake, if any. */
+  get peer(): NodeInfo | undefined {
+    return this.outgoing?.peer ?? this.incoming?.peer;
+  }
+
+  get isFirstDialPending(): boolean {
+    return !this.#hasOutgoingEnded && this.outgoing !== undefined && !this.isOutgoingReady;
+  }
+
   /** True if the outgoing stream has completed its handshake. */
   get isOutgoingReady(): boolean {
     return this.outgoing?.peer !== undefined;
@@ -265,6 +275,7 @@ export class Link {
     const wasDirect = stream.target?.relay === undefined;
     this.remove(stream);
     this.probe = undefined;
+    this.#hasOutgoingEnded = true;
     // A direct path that connects, but keeps falling silent, is no better than one that does not connect.
     const keepsFailing = reason === "failed" && this.quality.isUnstable(nowMs);
     this.needsRelay = wasDirect && (wasReady ? keepsFailing : this.hadRelay);

@@ -12,7 +12,10 @@ import {
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
+import { hasSamePeerAddress } from "./addresses.ts";
 import { type Hello, MalformedPeerBytes, readId, readNodes, readWhole, writeId, writeNodes } from "./codec.ts";
+import { KnownStarts } from "./known-starts.ts";
+import type { Starts } from "./starts.ts";
 import type { NodeAddressBook, PeerIdentity, PeersDisk } from "./types.ts";
 
 export const PEERS_FILE = "peers";
@@ -34,6 +37,7 @@ export type Learned = "unchanged" | "updated" | "conflict";
  * peer's identity is made durable (`recordHandshake`) before any of its messages is delivered.
  */
 export class PeerRegistry {
+  readonly starts: KnownStarts = new KnownStarts();
   readonly #env: Env;
   readonly #disk: PeersDisk;
   readonly #self: PeerIdentity;
@@ -57,7 +61,10 @@ export class PeerRegistry {
     this.#pinned = pinned;
     const file = disk.readFile(PEERS_FILE);
     if (file === undefined) return;
-    for (const node of this.#decode(file)) if (node.id !== self.nodeId) this.#put(node);
+    for (const node of this.#decode(file)) {
+      if (node.id === self.nodeId) this.starts.load(node);
+      else this.#put(node);
+    }
     this.#unsaved = false;
   }
 
@@ -111,10 +118,23 @@ export class PeerRegistry {
   }
 
   /** Records the identity of a sender that has passed validation. The record is durable when this method returns. */
-  recordHandshake(sender: NodeInfo): Learned {
-    const learned = this.learn(sender);
+  recordHandshake(sender: NodeInfo, starts: Starts = []): Learned {
+    let learned = this.learn(sender);
+    const known = this.#nodes.get(sender.id);
+    // Gossip may have given this start the address of a copy.
+    if (learned === "unchanged" && known !== undefined && !hasSamePeerAddress(known, sender)) {
+      this.#put(sender);
+      learned = "updated";
+    }
+    if (known !== undefined && this.starts.accept(sender, starts)) this.#unsaved = true;
     this.save();
     return learned;
+  }
+
+  /** Durably records that the sender runs on a copy, so that it stays refused while its original is down. */
+  recordCopy(hello: Hello): void {
+    if (this.starts.refuse(hello)) this.#unsaved = true;
+    this.save();
   }
 
   /** Records information about a node, such as gossip. The record becomes durable with the next `save`. */
@@ -143,6 +163,7 @@ export class PeerRegistry {
   learnFromMap(info: NodeInfo): Learned {
     const learned = this.learn(info);
     if (learned !== "conflict") return learned;
+    this.starts.forget(info.id);
     this.#put(info);
     return "updated";
   }
@@ -178,6 +199,7 @@ export class PeerRegistry {
       if (this.#pinned(id)) continue;
       this.#nodes.delete(id);
       this.#changedAt.delete(id);
+      this.starts.forget(id);
       return true;
     }
     return false;
@@ -189,7 +211,8 @@ export class PeerRegistry {
     out.u32(FILE_VERSION);
     const checksumAt = out.skip(4);
     writeId(out, this.#self.clusterId);
-    writeNodes(out, [...this.#nodes.values()]);
+    // Earlier releases read no longer list. The starts that do not fit are learned again after a restart.
+    writeNodes(out, [...this.#nodes.values(), ...this.starts.toRecords(this.#self.nodeId)].slice(0, NODES_MAX));
     out.patchU32(checksumAt, this.#env.checksum(out.view().subarray(FILE_HEADER_BYTES)));
     return out.copy();
   }

@@ -181,7 +181,7 @@ test("restoring one of three directories from before a second bootstrap does not
   run(all);
   expectAllUp(all);
   for (const node of all) node.isBootstrapped = true;
-  const now = { files: c.files, directory: c.directory, boots: c.boots };
+  const now = { files: c.files, directory: c.directory, boots: c.boots, starts: c.starts };
   c.kill();
   Object.assign(c, { files, directory, boots });
   run([c]);

@@ -12,11 +12,13 @@ import type { CloseReason, Connection, ConnectionHandler, Env, LinkHealth, Netwo
 import type { JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import { ClusterIdCheck } from "./cluster-id-check.ts";
 import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
+import { CopyGuard } from "./copy-guard.ts";
+import { Gossip } from "./gossip.ts";
 import { HandshakeValidator } from "./handshake-validation.ts";
 import type { Link } from "./link.ts";
 import { LinkTable } from "./link-table.ts";
 import { NOT_ADVERTISED, PeerGate, unproven } from "./peer-gate.ts";
-import { type Learned, PeerRegistry } from "./peer-registry.ts";
+import { PeerRegistry } from "./peer-registry.ts";
 import { Relay } from "./relay.ts";
 import type { RelayRequest, Routes } from "./relay-codec.ts";
 import { dialThroughRelay } from "./relayed-connection.ts";
@@ -46,7 +48,7 @@ export function openPeers(
 
 /**
  * Sends and delivers messages, and runs the handshake of every stream. `LinkTable` decides whom to dial, and
- * `PeerGate` and `HandshakeValidator` whom to accept.
+ * `PeerGate`, `HandshakeValidator` and `CopyGuard` whom to accept.
  */
 class PeerNetwork implements Peers, StreamOwner {
   readonly keyring: PeerGate;
@@ -58,6 +60,8 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #clusterIds: ClusterIdCheck;
   readonly #validator: HandshakeValidator;
   readonly #registry: PeerRegistry;
+  readonly #copies: CopyGuard;
+  readonly #gossip: Gossip;
   readonly #seeds: Seeds;
   readonly #links: LinkTable;
   readonly #relay: Relay;
@@ -86,12 +90,6 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#laneOf = options.laneOf ?? (() => ONLY_LANE);
     this.#warnings = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
-    this.#validator = new HandshakeValidator(
-      this.#clusterIds,
-      this.#registry,
-      options.levels,
-      () => handler.isBootstrapped?.() ?? false,
-    );
     this.#links = new LinkTable({
       env,
       self: id,
@@ -100,6 +98,16 @@ class PeerNetwork implements Peers, StreamOwner {
       dial: (address, expected, relay) => this.#dialStream(address, expected, relay),
       drop: (stream) => this.#drop(stream, "failed"),
     });
+    this.#gossip = new Gossip(this.#registry, this.#links, handler, this.#warnings);
+    this.#copies = new CopyGuard({
+      self: this.#selfInfo,
+      registry: this.#registry,
+      links: this.#links,
+      probe: (address) => this.#dialStream(address, undefined),
+      resume: (stream, hello) => this.onHello(stream, hello),
+    });
+    const isBootstrapped = (): boolean => handler.isBootstrapped?.() ?? false;
+    this.#validator = new HandshakeValidator(this.#clusterIds, this.#registry, this.#copies, options, isBootstrapped);
     this.#links.setMembers(options.map);
     this.#registry.save();
     network.listen((connection) => this.#accept(connection));
@@ -188,6 +196,7 @@ class PeerNetwork implements Peers, StreamOwner {
     if (this.#closed) return;
     this.#nowMs += elapsedTicks * TICK_MS;
     for (const stream of this.#streams) this.#checkStream(stream);
+    this.#copies.tick();
     this.#relay.tick(elapsedTicks * TICK_MS);
     this.#links.tick(this.#nowMs, this.#warnings);
     this.#dialMissing();
@@ -273,8 +282,9 @@ class PeerNetwork implements Peers, StreamOwner {
     if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
     if (result.kind === "shut down") return this.#shutDown(result.code, result.detail);
     if (result.kind === "reply only") return this.#replyWithoutAccepting(stream, sender, result.why);
-    if (!isAdmitted) return this.#drop(stream, "failed");
-    this.#onLearned(this.#registry.recordHandshake(sender), sender);
+    if (!isAdmitted || result.kind === "drop") return this.#drop(stream, "failed");
+    if (result.kind === "hold") return;
+    this.#gossip.onHandshake(hello, this.#nowMs);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
     const rules = rulesAt(Math.min(this.#newestLevel, stream.peerLevel));
@@ -406,7 +416,9 @@ class PeerNetwork implements Peers, StreamOwner {
     if (link?.controlStream === stream) link.onRoundTrip(ms);
   }
 
-  onGossip(_stream: PeerStream, nodes: readonly NodeInfo[]): void {
+  onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void {
+    const rejection = this.#copies.checkGossip(nodes, false);
+    if (rejection !== undefined) return this.#refuse(stream, rejection.code, rejection.detail);
     for (const node of nodes) this.#learn(node);
   }
 
@@ -450,23 +462,9 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #learn(node: NodeInfo): void {
     if (this.#closed) return;
-    if (node.id !== this.#self.nodeId) {
-      this.#onLearned(this.#registry.learn(node), node);
-      return;
-    }
+    if (node.id !== this.#self.nodeId) return this.#gossip.onOtherNode(node, this.#nowMs);
     const conflict = this.#registry.checkSelf([node]);
     if (conflict !== undefined) this.#shutDown(conflict.code, conflict.detail);
-  }
-
-  #onLearned(learned: Learned, node: NodeInfo): void {
-    if (learned === "conflict") {
-      const fields = { node: node.id, known: this.#registry.get(node.id)?.directory, heard: node.directory };
-      const what = "peers report different data directories for the same node";
-      this.#warnings.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
-    } else if (learned === "updated") {
-      this.#links.reconnect(node.id);
-      this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
-    }
   }
 
   /**

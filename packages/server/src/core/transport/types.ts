@@ -9,6 +9,7 @@ import type {
   NodeInfo,
   UserInfo,
 } from "../replication/cluster/index.ts";
+import type { Starts } from "./starts.ts";
 
 /** The identity that this node presents to its peers. */
 export interface PeerIdentity {
@@ -18,6 +19,8 @@ export interface PeerIdentity {
   readonly directoryId: DirectoryId;
   /** Durable, and higher than at any earlier start with this data directory. */
   readonly bootCounter: BootCounter;
+  /** Durable together with the boot counter. Without them, peers recognize a copy only while its original runs. */
+  readonly starts?: Starts;
   readonly name: string;
   readonly addresses: NodeAddresses;
 }
@@ -90,6 +93,7 @@ export interface PeersHandler extends PeerLinksHandler {
    * The cluster refuses this node, for one of these reasons:
    * - SHERD_DATA_EMPTIED: its data directory was wiped.
    * - SHERD_DATA_OLDER_COPY: it runs on an old copy of its data directory.
+   * - SHERD_DATA_COPIED: the cluster uses another copy of its data directory.
    * - SHERD_LEVEL_TOO_LOW: its version is too old.
    * - SHERD_NODE_REMOVED: it was removed or replaced.
    * - SHERD_DATA_OUTLIVED: the cluster was bootstrapped again without it.

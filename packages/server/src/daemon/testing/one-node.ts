@@ -47,6 +47,7 @@ export class OneNode {
       clusterId: identity.plan.clusterId,
       directoryId: identity.directory,
       bootCounter: identity.bootCounter,
+      starts: identity.starts,
       levels,
       dataDirectory: path,
       addresses,

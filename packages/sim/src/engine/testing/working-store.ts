@@ -144,7 +144,7 @@ export class WorkingStore {
   spoilBlock(contents: BadContents): () => void {
     const restore = this.#storage.copy();
     this.#storage.spoilBlock(contents, this.random);
-    return restore;
+    return () => restore(this.#storage);
   }
 
   /** Discards the expected states after `applied`, so that the next entries continue from there. */

@@ -22,7 +22,7 @@ import {
   type NodeInfo,
   type RecordedLevels,
 } from "../../replication/cluster/index.ts";
-import { openPeers, type PeerCredentials, type Peers, type PeersHandler } from "../index.ts";
+import { openPeers, type PeerCredentials, type Peers, type PeersHandler, type Starts, withStart } from "../index.ts";
 import { MemoryWorld } from "./memory-network.ts";
 
 export const hex = (text: string): string => {
@@ -67,6 +67,7 @@ export class TestNode {
   clusterId: ClusterId = clusterId(hex("cluster"));
   directory: DirectoryId;
   boots = 0;
+  starts: Starts = [];
   at: string;
   /** The address that the node advertises, if it differs from the real one. */
   advertised: string | undefined;
@@ -109,14 +110,28 @@ export class TestNode {
     };
   }
 
-  start(members: readonly NodeInfo[], seeds: readonly string[] = []): void {
+  /** A start that fails before the node reaches a peer does only this. */
+  countStart(): void {
     this.boots += 1;
+    this.starts = withStart(this.starts, (this.#cluster.startCount += 1));
+  }
+
+  /** Returns a stopped node at another address, with a copy of this node's directory. */
+  copyTo(at: string): TestNode {
+    const { boots, starts, recorded, newest, isBootstrapped } = this;
+    const state = { boots, starts, recorded, newest, isBootstrapped, files: new Map(this.files) };
+    return Object.assign(this.#cluster.node(this.name, at), state);
+  }
+
+  start(members: readonly NodeInfo[], seeds: readonly string[] = []): void {
+    this.countStart();
     const { host, peerPort } = addresses(this.at);
     const self = {
       nodeId: this.id,
       clusterId: this.clusterId,
       directoryId: this.directory,
       bootCounter: bootCounter(this.boots),
+      starts: this.starts,
       name: this.name,
       addresses: addresses(this.advertised ?? this.at),
     };
@@ -161,6 +176,7 @@ export class TestNode {
     this.files = new Map();
     this.directory = directoryId(hex(`new ${this.name}`));
     this.boots = 0;
+    this.starts = [];
     this.isBootstrapped = false;
   }
 
@@ -209,6 +225,7 @@ export class TestNode {
 export class TestCluster {
   readonly world: MemoryWorld;
   readonly nodes: TestNode[] = [];
+  startCount = 0;
 
   constructor(seed = 1) {
     this.world = new MemoryWorld(seed);
