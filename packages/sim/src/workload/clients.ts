@@ -120,9 +120,8 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   if (load.workloads?.includes("hash-order") === true) clients.push(new HashOrderClient("o1", world, hosts, recorder));
   if (load.workloads?.includes("script-times") === true)
     for (const name of ["u1", "u2", "u3"]) clients.push(new ScriptTimeClient(name, world, hosts, recorder));
-  for (let at = 1; at <= load.retryingClients; at += 1) {
-    const habits = { pipelined: at === 1, fillsRoom: load.sizes?.replyRoom !== undefined };
-    clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), habits));
-  }
+  const fillsRoom = load.sizes?.replyRoom !== undefined;
+  for (let at = 1; at <= load.retryingClients; at += 1)
+    clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1, fillsRoom));
   return hasCaches ? [...clients, ...counterClients(world, hosts, recorder, load.isFaultFree)] : clients;
 }

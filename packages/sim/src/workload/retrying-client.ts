@@ -63,7 +63,8 @@ export class RetryingClient {
     hosts: readonly SimHost[],
     recorder: Recorder,
     mixture: Mixture,
-    { pipelined, fillsRoom }: { readonly pipelined: boolean; readonly fillsRoom: boolean },
+    pipelined: boolean,
+    fillsRoom: boolean,
   ) {
     const { plan } = hosts[0] as SimHost;
     const scopeOf = pipelined ? (key: string): number => shardOf(plan, slotOf(key)) : slotOf;
