@@ -38,6 +38,12 @@ test.each<[string, boolean, readonly Entry[]]>([
   ["the client's node has started", false, [["starting", { host: "a" }, 19_000, 19_999]]],
   ["the client's node has not loaded the users", false, [["users not loaded", { host: "a" }]]],
   ["that node needs the meta group, which is down", true, [["users not loaded", { host: "a" }], ...OTHER_GROUP_DOWN]],
+  [
+    "that node's connection to the meta group's leader is dead",
+    true,
+    [["users not loaded", { host: "a" }], link("connection stalled", "a", "d")],
+  ],
+  ["that connection is dead, but the node has its users", false, [link("connection stalled", "a", "d")]],
   ["only another node needs the meta group", false, [["users not loaded", { host: "b" }], ...OTHER_GROUP_DOWN]],
   [
     "the meta group has failed after that node had loaded the users",
@@ -89,6 +95,7 @@ test.each<[string, boolean, readonly Entry[]]>([
   record.setVoters(2, [["c", "d", "e"]], 0);
   record.add("leading", { host: "c", group: 1 }, 0);
   record.add("leading", { host: "d", group: 2 }, 0);
+  record.add("leading", { host: "d", group: 0 }, 0);
   for (const [kind, place, fromMs = 19_000, untilMs] of entries) record.add(kind, place, fromMs, untilMs);
   expect(excusesOf(record, WAIT).length > 0).toBe(isExcused);
 });

@@ -61,7 +61,11 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
 /** Returns the causes that have kept the client's node from the meta group while it needed that group. */
 function outageOfMetaGroup(record: FaultRecord, { host, fromMs, untilMs }: Wait, need: Period): readonly Cause[] {
   const period = { fromMs: Math.max(fromMs, need.fromMs), untilMs: Math.min(untilMs, need.untilMs) };
-  return record.causesOfOutage({ ...period, host, group: META_GROUP });
+  const leaders = record.during(period).filter(({ kind, place }) => kind === "leading" && place.group === META_GROUP);
+  return [
+    ...record.causesOfOutage({ ...period, host, group: META_GROUP }),
+    ...faultyLinksTo(record, leaders, [host], period),
+  ];
 }
 
 /**
