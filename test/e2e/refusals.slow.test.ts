@@ -78,6 +78,18 @@ test("a data directory of another cluster, of another node or of another format 
   expect(load.violations).toEqual([]);
 });
 
+test("a node whose disk has lost the last write of its identity returns at the second attempt", async () => {
+  const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
+  const identity = join(cluster.dataOf("node-2"), "identity.json");
+  await cluster.kill("node-2");
+  const old = readFileSync(identity);
+  await cluster.start("node-2");
+  await cluster.kill("node-2");
+  writeFileSync(identity, old);
+  expect(await refusalOf(cluster.spawn("node-2"))).toMatch(/identity\.json is outdated/);
+  await cluster.start("node-2");
+});
+
 test("a copy from before a node's last start is refused at every start, and the original returns", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
   const [data, aside] = [cluster.dataOf("node-2"), join(cluster.directory, "aside")];

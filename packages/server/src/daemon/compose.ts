@@ -180,7 +180,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   // This is a no-op if the store was opened, because the store closes the engine.
   cleanup.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
   const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
-  const walOptions = { ...logOptions(config), mustExist: bootstrapped, bootCounter: config.bootCounter };
+  const { bootCounter, forgetStarts: onOutdatedBootCounter } = config;
+  const walOptions = { ...logOptions(config), mustExist: bootstrapped, bootCounter, onOutdatedBootCounter };
   const log = await new Promise<Log>((resolve) => openLog(envOf("log", env), disk, walOptions, events, resolve));
   cleanup.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
   const store = await openStoreOn(envOf("store", env), engine, config.budget, scheduler);

@@ -53,6 +53,8 @@ export interface DataDirectory {
   recordPlan(plan: Identity["plan"]): void;
   /** Durably increments the boot counter for another start within this process, and returns the new identity. */
   incrementBootCounter(): Identity;
+  /** Durably drops the ids of all starts. Those of an outdated identity would make the peers refuse the node as a copy. */
+  forgetStarts(): void;
   /** Updates `run.json`, which tells operators and scripts which process serves this directory, and on which ports. */
   writeRunFile(changes: Partial<RunFile>): void;
   /** Adds the progress to the run file. A copy keeps the disk busy, so this does not block. */
@@ -104,6 +106,7 @@ export async function openDataDirectory(
           write({ ...identity, plan });
         },
         incrementBootCounter: () => write(atNextStart(identity)),
+        forgetStarts: () => void write({ ...identity, starts: [] }),
         writeRunFile: (changes) => {
           run = { ...run, ...changes };
           writeFileDurably(dataPaths(path).runFile, `${JSON.stringify(run, undefined, 2)}\n`);

@@ -95,6 +95,8 @@ export interface NodeConfig extends GivenSettings {
   /** The number of this start. It is already durable. */
   readonly bootCounter: BootCounter;
   readonly starts: Starts;
+  /** See `DataDirectory.forgetStarts`. */
+  readonly forgetStarts: () => void;
   /** The format levels of the data directory. */
   readonly levels: DirectoryLevels;
   /** An absolute path that is locked for this process. Its subdirectories `log`, `store` and `logs` exist. */

@@ -22,6 +22,7 @@ import { defaultBudgetOnMachine } from "./default-budget.ts";
 import { adviceWithoutCluster, bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
 import { exitCodeOf } from "./exit-code.ts";
 import { dataPaths } from "./identity.ts";
+import { identityConfigOf } from "./identity-config.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
 import { chooseListenHosts } from "./listen-hosts.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
@@ -163,18 +164,13 @@ async function run(
   const config: NodeConfig = {
     ...given,
     ...defaultsFromFile(options, planned, file),
-    nodeId: identity.node,
-    clusterId: identity.plan.clusterId,
+    ...identityConfigOf(directory, identity),
     ...(file !== undefined && { proof: joinTokenOf(file.cluster) }),
-    directoryId: identity.directory,
-    bootCounter: identity.bootCounter,
-    starts: identity.starts,
     levels: directory.levels,
     dataDirectory: directory.path,
     addresses,
     listenHost,
     furtherListenHosts,
-    plan: identity.plan,
     seeds: seedsOf(file, options),
     joinState: directory.isNew ? joinState(directory, file, options, lifecycle, host) : undefined,
     logger: log.logger,

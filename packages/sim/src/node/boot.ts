@@ -119,10 +119,11 @@ export class Boot {
   start(): void {
     const { world, process, clocks, random, disk, engine, sabotage, sizes, watcher } = this.#options;
     const env = new SimEnv(world, process, clocks, random.stream("env"));
-    const { self, starts, levels } = this.#identify();
+    const { self, starts, levels, onOutdatedBootCounter } = this.#identify();
     const events = new LateEvents(this.#options);
     const mustExist = disk.readFile(BOOTSTRAPPED) !== undefined;
-    openLog(env, disk, { ...sizes.log, mustExist, bootCounter: self.bootCounter }, events, (opened) => {
+    const logOptions = { ...sizes.log, mustExist, bootCounter: self.bootCounter, onOutdatedBootCounter };
+    openLog(env, disk, logOptions, events, (opened) => {
       const log = watcher.watchLog(sabotage?.log?.(opened, this.#at) ?? opened);
       openStore(
         env,
@@ -144,7 +145,7 @@ export class Boot {
   }
 
   /** Loads the data directory's identity and increments its boot counter. A new directory gets a new identity. */
-  #identify(): Pick<Parts, "self" | "starts" | "levels"> {
+  #identify(): Pick<Parts, "self" | "starts" | "levels"> & { readonly onOutdatedBootCounter: () => void } {
     const { disk, self, random, newDirectoryLevels, releaseLevel, sabotage } = this.#options;
     const found = disk.readFile(IDENTITY);
     const [directory, boots, recorded, earlier = []] =
@@ -156,12 +157,13 @@ export class Boot {
           ]
         : decodeIdentity(found);
     const starts = withStart(earlier, random.stream("start id").u32());
-    const write = (levels: RecordedLevels): void =>
-      disk.writeFile(IDENTITY, utf8Bytes(JSON.stringify([directory, boots + 1, levels, starts])));
+    const write = (levels: RecordedLevels, ids: Starts = starts): void =>
+      disk.writeFile(IDENTITY, utf8Bytes(JSON.stringify([directory, boots + 1, levels, ids])));
     write(recorded);
     return {
       self: { ...self, directory, bootCounter: bootCounter(boots + 1) },
       starts,
+      onOutdatedBootCounter: () => write(recorded, []),
       // An older release would refuse a directory with a higher marker, so assume that the operator starts a newer one.
       levels: new DirectoryLevels(
         recorded,

@@ -8,6 +8,7 @@ import { pino } from "pino";
 import { LARGE_MEMORY_BUDGET } from "../../core/base/index.ts";
 import { addressesOf, type ClusterFile, checkClusterFile } from "../../planning/cluster-file.ts";
 import { type DataDirectory, openDataDirectory } from "../data-directory.ts";
+import { identityConfigOf } from "../identity-config.ts";
 import type { NodeConfig } from "../node-config.ts";
 
 export const HOST = "127.0.0.1";
@@ -43,16 +44,11 @@ export class OneNode {
     this.#directory.writeRunFile({ addresses, startedAtMs: Date.now() });
     return {
       name: "a",
-      nodeId: identity.node,
-      clusterId: identity.plan.clusterId,
-      directoryId: identity.directory,
-      bootCounter: identity.bootCounter,
-      starts: identity.starts,
+      ...identityConfigOf(this.#directory, identity),
       levels,
       dataDirectory: path,
       addresses,
       listenHost: HOST,
-      plan: identity.plan,
       seeds: [],
       logger: pino({ level: "silent" }),
       budget: LARGE_MEMORY_BUDGET,

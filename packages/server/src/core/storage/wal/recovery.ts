@@ -62,7 +62,7 @@ export function recover(
   disk: Disk,
   directory: string,
   segmentBytes: number,
-  { mustExist, bootCounter }: Pick<LogOptions, "mustExist" | "bootCounter">,
+  { mustExist, bootCounter, onOutdatedBootCounter }: LogOptions,
 ): Recovery {
   disk.makeDirectory(directory);
   const { files, recovered, position, lostFrames } = scan(env, disk, directory);
@@ -71,6 +71,7 @@ export function recover(
   }
   if (lostFrames !== undefined) throw new SherdError("SHERD_LOG_DAMAGED", lostFrames, { advice: LOST_FRAMES_ADVICE });
   if (bootCounter !== undefined && bootCounter <= position.bootCounter) {
+    onOutdatedBootCounter?.();
     const detail = `identity.json is outdated: it makes this start ${bootCounter}, but ${position.path} is from start ${position.bootCounter}.`;
     throw new SherdError("SHERD_DATA_OLDER_COPY", detail, { advice: OLD_IDENTITY_ADVICE });
   }

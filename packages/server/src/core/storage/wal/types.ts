@@ -39,6 +39,8 @@ export interface LogOptions {
   readonly mustExist?: boolean;
   /** The number of this start. It is refused unless it is higher than that of every earlier start with this WAL. */
   readonly bootCounter?: number;
+  /** Called before that refusal. */
+  readonly onOutdatedBootCounter?: () => void;
   readonly segmentBytes?: number;
   readonly frameBytesMax?: number;
   /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
