@@ -155,7 +155,8 @@ export class KeyReads {
       return this.#views.handle(
         VIEW_REQUEST_CODEC.decode(args[0] as Uint8Array),
         (database) => this.#nowIn(database, clockMs),
-        (reply, awaitsLogTime = false) => done(bulk(VIEW_REPLY_CODEC.encode(reply)), awaitsLogTime),
+        (reply, awaitsLogTime = false) =>
+          done("type" in reply ? reply : bulk(VIEW_REPLY_CODEC.encode(reply)), awaitsLogTime),
       );
     }
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));

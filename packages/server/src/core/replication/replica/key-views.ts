@@ -9,6 +9,7 @@ import {
   type SlotRange,
   withDatabaseNumber,
 } from "../../base/index.ts";
+import type { ErrorReply } from "../../execution/commands/index.ts";
 import {
   compareBatchIds,
   EMPTY_VIEW_REPLY,
@@ -46,7 +47,7 @@ interface View {
 }
 
 /** With `awaitsLogTime`, the reply is not valid, and the read must run again when log time has reached the clock. */
-type Done = (reply: ViewReply, awaitsLogTime?: boolean) => void;
+type Done = (reply: ViewReply | ErrorReply, awaitsLogTime?: boolean) => void;
 
 const startOf = (range: SlotRange | undefined): KeyCursor | undefined =>
   range && { slot: range.from as Slot, key: undefined };
@@ -123,6 +124,7 @@ export class ShardKeyViews {
     // The entry of the lock has just advanced log time, and writes wait until this read is answered.
     if (batch !== undefined) return done({ ...state, id: view.id, next: start });
     this.#read(view, start, clockMs, (page, awaitsLogTime) => {
+      if ("type" in page) return done(page);
       // The later steps cannot wait for log time, because the view has the old one.
       const mustWait = awaitsLogTime === true || (page.next !== undefined && view.hasExpiries && clockMs > logTimeMs);
       if (mustWait) this.#close(view);
@@ -140,7 +142,8 @@ export class ShardKeyViews {
       try {
         if (scanned !== undefined) [page, awaitsLogTime] = this.#select(view, scanned, view.slots[at + 1], clockMs);
       } catch (error) {
-        exceptions.contain(error, "read", "keys", this.#replica.keyspace.group);
+        this.#close(view);
+        return done(exceptions.contain(error, "read", "keys", this.#replica.keyspace.group));
       }
       if (page.next === undefined) this.#close(view);
       done(page, awaitsLogTime);
