@@ -403,6 +403,7 @@ test("small collections reach sherd with and without RESTORE, by users with the 
   }
   const copied = await succeeds(
     "copy",
+    "--no-snapshot",
     "--from",
     `redis://reader:pw@${at(port)}/0`,
     "--to",
