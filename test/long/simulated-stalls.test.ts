@@ -30,7 +30,7 @@ class StallScenario extends Scenario {
   readonly faults: Faults;
   readonly events: (NewEvent & { readonly host: SimHost })[] = [];
 
-  constructor() {
+  constructor(setup = {}) {
     const faults: Faults = { dropsForwards: false, fetches: undefined, dropsReadRounds: false, raftMessages: 0 };
     super(1n, {
       sabotage: {
@@ -60,6 +60,7 @@ class StallScenario extends Scenario {
       log: { frameBytesMax: 384 * 1024 },
       sizes: { store: { cacheBytesMax: 64 * 1024 } },
       shards: 2,
+      ...setup,
     });
     this.faults = faults;
     for (const host of this.cluster.hosts)
@@ -218,7 +219,8 @@ test("the coordinator reports itself and the shard that it waits for", () => {
 });
 
 test("requests that find no leader are stalled, and the status gives the more exact reason", () => {
-  const scenario = new StallScenario();
+  // By default, the node closes the client's connection instead (simulated-cut-off-nodes).
+  const scenario = new StallScenario({ serverInfoOf: () => ({ closeWhenCutOff: false }) });
   const host = scenario.follower();
   for (const other of scenario.others(host)) other.process?.crash("process");
   scenario.repeat(host, "GET b");
