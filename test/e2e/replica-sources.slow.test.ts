@@ -150,6 +150,12 @@ describe.skipIf(REDIS_PROGRAMS.length === 0)("a source", () => {
     await expect(watch.end()).rejects.toThrow("has taken part in a failover");
   });
 
+  test("a server that does not tell its role may be a replica, and is refused as one", async () => {
+    const server = await start("--rename-command", "INFO", "", "--rename-command", "HELLO", "");
+    await expect(RoleWatch.begin(await open(server), {})).rejects.toThrow("does not tell its role");
+    expect((await RoleWatch.begin(await open(server), { allowReplica: true })).readsReplica).toBe(false);
+  });
+
   test("a master of a Redis Cluster must keep its role", async () => {
     const buses = await freePorts(2);
     const startNode = (at: number) => start("--cluster-enabled", "yes", "--cluster-port", `${buses[at]}`);

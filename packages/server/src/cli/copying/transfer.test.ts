@@ -16,7 +16,7 @@ import "../backup/dated.ts";
 import "../backup/restore-target.ts";
 import "../../transfer/stopped/index.ts";
 
-const REPLIES_OF_EMPTY_REDIS = { INFO: bulk("# Keyspace\r\n"), SCAN: `*2\r\n${bulk("0")}*0\r\n` };
+const REPLIES_OF_EMPTY_REDIS = { INFO: bulk("role:master\r\n# Keyspace\r\n"), SCAN: `*2\r\n${bulk("0")}*0\r\n` };
 
 /** Starts a server that knows only these commands, and returns the options that name it. */
 async function serve(replies: Readonly<Record<string, string>>): Promise<string[]> {

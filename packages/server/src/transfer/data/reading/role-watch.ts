@@ -33,20 +33,24 @@ export class RoleWatch {
     this.#first = first;
   }
 
-  /** Call this before the first read. Throws for a replica, unless that is allowed. sherd's reads need no such proof. */
+  /**
+   * Call this before the first read. Throws for a server that may be a replica, unless that is allowed.
+   * sherd's reads need no such proof.
+   */
   static async begin(store: Store, { allowReplica }: RoleOptions): Promise<RoleWatch> {
     const { kind, slots } = store.topology;
     const servers = kind === "sherd" ? [] : kind === "single" ? [store.address] : leadersOf(slots);
     const roles = await Promise.all(servers.map((server) => roleOf(store, server)));
     for (const role of roles) {
-      const name = addressName(role.server);
-      if (role.isMaster === undefined)
-        store.notify(
-          `warning: ${name} does not tell its role (INFO, HELLO). If it is a replica, it may lack writes.\n`,
-        );
-      if (role.isMaster !== false) continue;
-      const detail = `${describeReplica(role)}, so it may lack writes, even if its link seems to be up.`;
-      if (allowReplica !== true) throw new SherdError("SHERD_OPERATION_FAILED", detail, { advice: NAME_MASTER });
+      if (role.isMaster === true) continue;
+      const [detail, advice] =
+        role.isMaster === false
+          ? [`${describeReplica(role)}, so it may lack writes, even if its link seems to be up.`, NAME_MASTER]
+          : [
+              `${addressName(role.server)} does not tell its role, so it may be a replica that lacks writes.`,
+              ALLOW_INFO,
+            ];
+      if (allowReplica !== true) throw new SherdError("SHERD_OPERATION_FAILED", detail, { advice });
       store.notify(`warning: ${detail}\n`);
     }
     return new RoleWatch(store, roles);
@@ -70,6 +74,8 @@ export class RoleWatch {
 
 const NAME_MASTER =
   "Run the command with the address of the master. If the master is lost, or if missing writes do not matter, pass --allow-replica.";
+const ALLOW_INFO =
+  "Name a master that answers INFO or HELLO. If you know that this server is a master, or a proxy that reads only from masters, pass --allow-replica.";
 const READ_AGAIN =
   "Run the command again with the address of the current master. A copy without --follow then needs --replace, or an empty target.";
 
