@@ -3,7 +3,7 @@ import { Denied, errorFromReply, SessionLimit } from "../call-errors.ts";
 import type { CommandResult } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import { ACKNOWLEDGE_DELAY_MS, CALL_TIMEOUT_MS, SESSIONLESS_MS, UNACKNOWLEDGED_BYTES_MAX } from "../limits.ts";
-import { RespError } from "../protocol/index.ts";
+import { RespError, RespMap } from "../protocol/index.ts";
 import { type Args, Call } from "./call.ts";
 import { randomBase, Session } from "./session.ts";
 
@@ -20,7 +20,8 @@ export interface SessionEvents {
 const KEY_REJECTED = /^ERR key is |^NOPERM No permissions to access a key/;
 
 function sizeOf(result: CommandResult): number {
-  if (result instanceof Uint8Array) return result.length;
+  if (result instanceof Uint8Array || typeof result === "string") return result.length;
+  if (result instanceof RespMap) return sizeOf(result.entries);
   return Array.isArray(result) ? result.reduce((bytes: number, item: CommandResult) => bytes + 1 + sizeOf(item), 0) : 0;
 }
 

@@ -79,14 +79,18 @@ test("SESSIONUNKNOWN makes the client fetch the slot map, because the shard may 
   expect(await client.increment("n")).toBe(1);
 });
 
-test("a large reply is acknowledged although no write follows, and a small one is not", async () => {
+test.each([
+  ["bulk string", `$20000\r\n${"j".repeat(20_000)}\r\n`],
+  ["simple string", `+${"j".repeat(20_000)}\r\n`],
+  ["map", `%1\r\n+stream\r\n$20000\r\n${"j".repeat(20_000)}\r\n`],
+])("a large %s is acknowledged although no write follows, and a small reply is not", async (_type, large) => {
   const numbered: string[][] = [];
   const server: FakeServer = await serve(([name = "", ...args]) => {
     if (name === "CLUSTER") return slotsReply([0, 16_383, server.port]);
     if (name === "SHERD.OPEN") return integer(7);
     if (name === "COMMAND") return "*1\r\n*6\r\n$4\r\nlpop\r\n:-2\r\n*1\r\n+write\r\n:1\r\n:1\r\n:1\r\n";
     if (name === "SHERD.ONCE" || name === "SHERD.CANCELSLOT") numbered.push([name, ...args]);
-    return args.includes("large") ? `$20000\r\n${"j".repeat(20_000)}\r\n` : integer(1);
+    return args.includes("large") ? large : integer(1);
   });
   client = await connect({ addresses: [`127.0.0.1:${server.port}`] });
   await client.increment("small");
