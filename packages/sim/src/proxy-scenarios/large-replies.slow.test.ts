@@ -3,7 +3,7 @@ import { KIB, MIB } from "sherd/core/base";
 import { REPLY_ROOM_LIMITS } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { LaneScenario, sharedSite, times } from "../testing/lane-scenario.ts";
-import { type Line, ProxiedSite } from "../testing/proxy-scenario.ts";
+import { type Line, ProxiedSite, type TestClient } from "../testing/proxy-scenario.ts";
 
 const JOB_BYTES = 20 * KIB;
 const WORKERS = 12;
@@ -50,6 +50,28 @@ test("an acknowledgement that is lost is repeated, so that waiting workers get t
   for (const worker of workers.slice(3)) worker.send("LPOP {a}jobs");
   lost.break();
   for (const worker of workers) expect(worker.take(1)[0]).toHaveLength(JOB_BYTES);
+});
+
+test("an acknowledgement that one shard does not answer keeps no other shard waiting", () => {
+  const { run, workers } = queueOn(3);
+  const [first] = workers as [TestClient];
+  run.site.direct().ask(["RPUSH", "{b}jobs", "j".repeat(JOB_BYTES)]);
+  run.site.delayRequest("SHERD.CANCELSLOT", () => first.send("LPOP {b}jobs"));
+  first.take(1);
+  for (const worker of workers.slice(0, 6)) worker.send("LPOP {a}jobs");
+  for (const worker of workers.slice(0, 6)) expect(worker.take(1, 4_000)[0]).toHaveLength(JOB_BYTES);
+});
+
+test("a large reply is acknowledged although the node has refused the session's next write", () => {
+  const { run, workers } = queueOn(1);
+  const [first] = workers as [TestClient];
+  run.site.direct().ask("ACL SETUSER limited on nopass ~other +@all");
+  const limited = run.connect();
+  expect(limited.ask("AUTH limited any")).toEqual(["OK"]);
+  first.ask("LPOP {a}jobs");
+  expect(limited.ask("LPOP {a}jobs")).toEqual([expect.stringContaining("NOPERM")]);
+  run.runFor(3_000);
+  expect(run.site.wires.some(({ sent }) => sent.includes("SHERD.CANCELSLOT"))).toBe(true);
 });
 
 const GET_SCRIPT: Line = ["EVAL", "return redis.call('get', KEYS[1])", "1", "page"];

@@ -216,7 +216,7 @@ export class Attempts {
    */
   judge(reply: Frame | undefined, queueReplies: readonly Frame[] = []): Verdict {
     assert(!this.#isInFlight, "the other attempts of an exchange are considered before its reply");
-    if (reply !== undefined) this.#session?.pool.onReply(this.#session, reply.length);
+    if (reply !== undefined) this.#noteStored(reply);
     if (reply !== undefined && !isError(reply)) return this.#final();
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") {
@@ -289,6 +289,12 @@ export class Attempts {
     const cancellation = { session, slot: this.#slot, onDone };
     session.pool.handOver(session, this, cancellation);
     cancellations.add(cancellation, this.#caller.upstream.login);
+  }
+
+  /** An error may be a node's refusal, after which the shard still stores the session's earlier reply. */
+  #noteStored(reply: Frame): void {
+    const session = this.#session;
+    session?.pool.onReply(session, isError(reply) ? Math.max(session.replyBytes, reply.length) : reply.length);
   }
 
   #final(): Verdict {
