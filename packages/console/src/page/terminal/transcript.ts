@@ -27,6 +27,8 @@ export class Transcript {
   readonly #node: NodeAccess;
   readonly #onChange: () => void;
   #connection: Promise<Connection> | undefined;
+  /** Resolves when the latest input has sent its last command, or has failed. */
+  #allSent: Promise<void> = Promise.resolve();
   #isRenderScheduled = false;
   #lastId = 0;
   #characters = 0;
@@ -36,25 +38,35 @@ export class Transcript {
     this.#onChange = onChange;
   }
 
-  /** Runs the commands one after another. They all use one connection, because they may rely on SELECT or MULTI. */
+  /**
+   * Runs the commands one after another, and after those of earlier inputs. They all use one connection, because they may
+   * rely on SELECT or MULTI.
+   */
   async run(commands: readonly TypedCommand[]): Promise<void> {
     this.#connection ??= this.#open();
     const connection = this.#connection;
     let left = commands.length;
+    const earlier = this.#allSent;
+    let onAllSent: (() => void) | undefined;
+    this.#allSent = new Promise((resolve) => (onAllSent = resolve));
     this.waiting += 1;
     try {
+      await earlier;
       for (const { line, args } of commands) {
         left -= 1;
         const shown = redacted(line);
         if (shown === line && this.history.at(-1) !== line && this.history.push(line) > ENTRIES_MAX)
           this.history.shift();
         this.#add("command", shown);
-        this.#addReply(await (await connection).send(args), line);
+        const reply = (await connection).send(args);
+        if (left === 0) onAllSent?.();
+        this.#addReply(await reply, line);
       }
     } catch (error) {
       this.showError(error as Error);
       if (left > 0) this.#add("note", `The remaining ${counted(left, "command was", "commands were")} not run.`);
     } finally {
+      onAllSent?.();
       this.waiting -= 1;
     }
   }
