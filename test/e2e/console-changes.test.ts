@@ -151,3 +151,10 @@ test("a failed write is reported, and nothing is written if MULTI is refused", a
   await expect(apply(first.remove)).rejects.toThrow("NOPERM");
   expect(await run("ZCARD k")).toBe(1);
 });
+
+test("a new TTL of a field does not replace one that another client has set", async () => {
+  const { run, first } = await setUp("HSET k a 1");
+  await run("HEXPIRE k 900 FIELDS 1 a");
+  const conflict = await conflictOf(apply(first.edit!().change(typed("1", "5"))));
+  expect(conflict.differences).toEqual([{ label: "The TTL of a", now: expect.stringMatching(/^until /) }]);
+});

@@ -209,6 +209,17 @@ test.runIf(REDIS_PROGRAMS.includes("valkey-server"))(
     const { port } = await startRedis("valkey-server");
     await expectResultOfRunning(port);
     await expectNothingReplaced(port);
+    // The distant time is not held, so it is stored as an earlier one than the near time.
+    const [near, distant] = [`${START_MS + HOUR_MS}`, `${2 ** 43}`];
+    const { server, importing } = await connect(port);
+    await ask(server, "FLUSHALL");
+    const commandsFor = (key: string): Words[] => [
+      ["SET", key, "v", "PXAT", distant],
+      ["PEXPIREAT", key, near, key],
+    ];
+    await importing(["LT", "GT"].flatMap(commandsFor));
+    const times = [await ask(server, "PEXPIRETIME LT"), await ask(server, "PEXPIRETIME GT")];
+    expect(times.map(String)).toEqual([near, distant]);
   },
   180_000,
 );

@@ -62,6 +62,17 @@ test("an acknowledgement that one shard does not answer keeps no other shard wai
   for (const worker of workers.slice(0, 6)) expect(worker.take(1, 4_000)[0]).toHaveLength(JOB_BYTES);
 });
 
+test("a late acknowledgement does not count for the session's next reply", () => {
+  const { run, workers } = queueOn(1);
+  const [first] = workers as [TestClient];
+  const late = run.site.delayRequest("SHERD.CANCELSLOT", () => first.send("LPOP {a}jobs"));
+  first.take(1);
+  first.ask("LPOP {a}jobs");
+  late.deliver();
+  run.runFor(3_000);
+  expect(run.site.wires.some((wire) => wire !== late && wire.sent.includes("SHERD.CANCELSLOT"))).toBe(true);
+});
+
 test("a large reply is acknowledged although the node has refused the session's next write", () => {
   const { run, workers } = queueOn(1);
   const [first] = workers as [TestClient];

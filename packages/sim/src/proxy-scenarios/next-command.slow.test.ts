@@ -123,3 +123,18 @@ test("the keys of a script stay cached until they change, unless its reply is a 
   expect(direct.take(2)).toEqual(["2", expect.stringMatching(/^>\[invalidate /)]);
   for (const each of [client, writer, direct]) each.events?.onClose();
 });
+
+test("a client that caches its own writes does not keep a key whose write is answered from the session", () => {
+  const site = siteOf();
+  const [writer, direct] = [site.direct(), site.direct()];
+  const [session] = direct.ask(`SHERD.OPEN a ${2 ** 33}`) as [string];
+  const once = `SHERD.ONCE ${session} ${2 ** 33 + 1} ${2 ** 33 + 1} SET a old`;
+  writer.ask(once, "SET a new");
+  direct.ask("HELLO 3", "CLIENT TRACKING ON NOLOOP");
+  site.scenario.runFor(200);
+  direct.replies.length = 0;
+  direct.send(once);
+  site.scenario.runFor(200);
+  expect(direct.replies).toEqual(["OK", ">[invalidate [a]]"]);
+  for (const each of [writer, direct]) each.events?.onClose();
+});
