@@ -2,7 +2,7 @@ import { assert, type Slot } from "../../base/index.ts";
 import { abortCommand } from "./abort.ts";
 import { encodeBody, overflowCountAt, overflowPageAt } from "./entry-body.ts";
 import { heightOf } from "./page.ts";
-import { allocatePage } from "./page-allocator.ts";
+import { allocatePage, separateNextPages } from "./page-allocator.ts";
 import type { PageEdit } from "./page-edit.ts";
 import type { Numbering, PageCounter } from "./page-numbers.ts";
 import type { PageStore } from "./page-store.ts";
@@ -19,6 +19,9 @@ interface GrowingLeaf {
 
 /** The work that is charged for looking up whether a page number is free. */
 const LOOKUP_WORK_BYTES = 512;
+
+/** Beyond this many buffered pages, memory matters more than the cost of allocating them. */
+const SHARING_PAGES_MAX = 256;
 
 const NO_PAGES: readonly UnlinkedPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
@@ -213,6 +216,9 @@ export class BufferedPages {
     if (this.edits.length > 0) this.forgetEdits(number);
     if (this.#changes === undefined) this.#changes = new Map();
     this.#changes.set(number, page);
+    if (this.#changes.size <= SHARING_PAGES_MAX) return;
+    separateNextPages();
+    if (this.#growingLeaves?.get(number)?.page !== page) this.#growingLeaves?.delete(number);
   }
 
   /** Drops the pending edits of a page that is being replaced or deleted. */
