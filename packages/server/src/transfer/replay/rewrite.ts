@@ -56,6 +56,8 @@ function heldTime(form: string, time: Uint8Array | undefined, min: bigint, of: k
   if (value === undefined) throw new Unsupported("an expiry time is not an integer");
   const ms = value * BigInt(unitMs) + BigInt(isRelative ? Date.now() : 0);
   if (value < min || BigInt.asIntN(64, ms) !== ms) throw new Unsupported("an expiry time is out of range");
+  if (isRelative && value <= 0n)
+    throw new Unsupported("a TTL of 0 or less is combined with an option; use DEL or HDEL");
   return String(hold(toExpiryMs(Number(ms)), of));
 }
 
@@ -89,19 +91,27 @@ const part = (words: Words, at: number): Uint8Array => words[at] ?? new Uint8Arr
 const withOptionsAt = (at: number, words: Words, context: Context): Command =>
   at >= words.length ? words : [...words.slice(0, at), ...timedOptions(words.slice(at), "key", context)];
 
+/** Such a TTL is a deletion, which later commands must see although nothing expires during a replay. */
+const endsAtOnce = (form: string, time: Uint8Array, min: bigint): boolean => {
+  const value = parseInt64(time);
+  return TIME_FORMS.get(form)?.[1] === true && value !== undefined && min <= value && value <= 0n;
+};
+
 const expire =
   (form: string): Rewrite =>
-  (words, context) => [
-    "pexpireat",
-    part(words, 1),
-    heldTime(form, words[2], ANY_TIME, "key", context),
-    ...words.slice(3).filter((option) => isKept(option, context)),
-  ];
+  (words, context) => {
+    if (words.length === 3 && endsAtOnce(form, part(words, 2), ANY_TIME / 1000n)) return ["del", part(words, 1)];
+    const time = heldTime(form, words[2], ANY_TIME, "key", context);
+    return ["pexpireat", part(words, 1), time, ...words.slice(3).filter((option) => isKept(option, context))];
+  };
 /** These keep their conditions even in a stream, because those may have been true for only some fields. */
 const expireFields =
   (form: string): Rewrite =>
   (words, context) => {
     const { options, fields } = aroundFields(words.slice(3), 1);
+    const names = fields.slice(2);
+    const isPlain = options.length === 0 && textOf(fields[1]) === String(names.length);
+    if (isPlain && endsAtOnce(form, part(words, 2), NOT_NEGATIVE)) return ["hdel", part(words, 1), ...names];
     const time = heldTime(form, words[2], NOT_NEGATIVE, "field", context);
     return ["hpexpireat", part(words, 1), time, ...options, ...fields];
   };

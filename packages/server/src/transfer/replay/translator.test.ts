@@ -79,6 +79,8 @@ test.each([
   expect(await translated(lines)).toBe(expected);
 });
 
+const ENDS_AT_ONCE = "a TTL of 0 or less is combined with an option; use DEL or HDEL";
+
 test.each([
   ["set k v ifeq ex get EXAT 5", `0: set k v ifeq ex get pxat ${HELD}`],
   ["getex k pxat 5000", `0: getex k pxat ${HELD}`],
@@ -88,6 +90,12 @@ test.each([
   ["set k v ex 5 px 5", "a command has two kinds of expiry time"],
   ["set k v ex 0", "an expiry time is out of range"],
   ["expire k 9223372036854775807", "an expiry time is out of range"],
+  ["expire k 0", "0: del k"],
+  ["pexpire k -1", "0: del k"],
+  ["hexpire k 0 fields 2 a b", "0: hdel k a b"],
+  ["expire k 0 xx", ENDS_AT_ONCE],
+  ["hpexpire k 0 nx fields 1 a", ENDS_AT_ONCE],
+  ["hgetex k px 0 fields 1 a", ENDS_AT_ONCE],
   ["expire k 1e3", "an expiry time is not an integer"],
   ["expire k 5 gt nx", "sherd refuses PEXPIREAT: NX and XX, GT or LT options at the same time are not compatible"],
   ["select -1", "SELECT names no database"],
