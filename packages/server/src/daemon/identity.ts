@@ -109,6 +109,12 @@ export function notDataDirectory(path: string): SherdError {
 
 export const wasRemoved = (path: string): boolean => nodeFs.existsSync(join(path, REMOVED));
 
+/** Whether the cluster has refused the directory because it uses another copy of it. */
+export function wasRefusedAsCopy(path: string): boolean {
+  const marker = join(path, OUTDATED);
+  return nodeFs.existsSync(marker) && nodeFs.readFileSync(marker, "utf8") === "SHERD_DATA_COPIED";
+}
+
 /**
  * Throws if the cluster has refused the directory as a copy. The cluster recognizes an outdated copy by its boot
  * counter. Every start raises that counter, so a supervisor's restarts would otherwise get the copy accepted.
@@ -117,7 +123,7 @@ export function checkNotOutdated(path: string): void {
   const marker = join(path, OUTDATED);
   if (!nodeFs.existsSync(marker)) return;
   throw new SherdError(
-    nodeFs.readFileSync(marker, "utf8") === "SHERD_DATA_COPIED" ? "SHERD_DATA_COPIED" : "SHERD_DATA_OLDER_COPY",
+    wasRefusedAsCopy(path) ? "SHERD_DATA_COPIED" : "SHERD_DATA_OLDER_COPY",
     `The cluster has refused ${path} at an earlier start. Delete ${marker} only if the directories of all nodes are copies from the same moment.`,
   );
 }

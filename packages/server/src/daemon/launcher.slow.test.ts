@@ -73,6 +73,25 @@ test("a node whose program cannot be started is restarted once per failure", asy
   expect(count("restarting it")).toBe(count("ENOENT"));
 });
 
+test("all nodes stop if most are refused as copies, and none starts again", async () => {
+  behave({ "node-2": "copy", "node-3": "copy" });
+  launcher.start();
+  await launcher.ended;
+  expect(said.at(-1)).toMatch(/2 of the 3 nodes .* copies/);
+  const before = eventNames("node-1");
+  launcher = new Launcher({ file, clusterFile: "", data, nodeCommand: [process.execPath, fakeNode], print() {} });
+  launcher.start();
+  await launcher.ended;
+  expect(eventNames("node-1")).toEqual(before);
+}, 20_000);
+
+test("the other nodes go on if one is refused as a copy", async () => {
+  behave({ "node-2": "copy" });
+  launcher.start();
+  await launcher.startupComplete;
+  expect(launcher.readyNodes).toEqual(["node-1", "node-3"]);
+});
+
 test("a warning that all nodes report is printed once", async () => {
   behave({ "node-1": "warn", "node-2": "warn", "node-3": "warn" });
   launcher.start();

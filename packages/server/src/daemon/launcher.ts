@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { ClusterFile } from "../planning/cluster-file.ts";
 import { mainThreadCpuTicks } from "./cpu-time.ts";
-import { wasRemoved } from "./identity.ts";
+import { wasRefusedAsCopy, wasRemoved } from "./identity.ts";
 import { STOP_MS_MAX, WATCH_MS } from "./limits.ts";
 import type { LauncherMessage, NodeMessage } from "./node-process.ts";
 import { type Action, EXIT_FAILED, EXIT_REFUSED, Supervision, type SupervisionLimits } from "./supervision.ts";
@@ -31,7 +31,10 @@ export interface Child {
   readonly wasRemoved?: () => boolean;
 }
 
-type SupervisorOptions = Pick<LauncherOptions, "environment" | "print" | "limits" | "watchMs">;
+type SupervisorOptions = Pick<LauncherOptions, "environment" | "print" | "limits" | "watchMs"> & {
+  /** Returns a message if none of the children may run. It is asked before the start, and whenever one has changed. */
+  readonly reasonToStop?: () => string | undefined;
+};
 
 /** Runs nodes or a proxy as child processes, and restarts them when they exit or hang. */
 export class Supervisor {
@@ -39,6 +42,7 @@ export class Supervisor {
   readonly #print: (line: string) => void;
   readonly #watchMs: number;
   readonly #warnings: Set<string> = new Set();
+  #reasonToStop: SupervisorOptions["reasonToStop"];
   #watch: NodeJS.Timeout | undefined;
   #resolveStartupComplete: () => void = () => {};
   #resolveEnded: () => void = () => {};
@@ -58,12 +62,14 @@ export class Supervisor {
 
   constructor(children: readonly Child[], options: SupervisorOptions) {
     this.#print = options.print;
+    this.#reasonToStop = options.reasonToStop;
     this.#watchMs = options.watchMs ?? WATCH_MS;
     const watcher: NodeWatcher = { changed: () => this.#changed(), warn: (text) => this.#warn(text) };
     this.#nodes = children.map((child) => new SupervisedNode(child, options, watcher));
   }
 
   start(): void {
+    if (this.#stopIfNeeded()) return;
     for (const node of this.#nodes) node.start();
     this.#watch = setInterval(() => {
       for (const node of this.#nodes) node.poll();
@@ -105,7 +111,18 @@ export class Supervisor {
     this.#print(text);
   }
 
+  #stopIfNeeded(): boolean {
+    const reason = this.#reasonToStop?.();
+    if (reason === undefined) return false;
+    this.#reasonToStop = undefined;
+    this.#print(reason);
+    for (const node of this.#nodes) node.stop();
+    this.kill();
+    return true;
+  }
+
   #changed(): void {
+    if (this.#stopIfNeeded()) return;
     const states = this.#nodes.map((node) => node.supervision.state);
     if (!states.includes("starting") && !states.includes("stopped")) this.#resolveStartupComplete();
     if (states.includes("serving")) this.#resolveServes();
@@ -126,9 +143,19 @@ export class Launcher extends Supervisor {
     });
     super(
       file.nodes.map(({ name }) => childOf(name)),
-      options,
+      { ...options, reasonToStop: () => describeCopies(file, data) },
     );
   }
+}
+
+/**
+ * If most directories are copies, the others can serve only as part of the original cluster. One could take the place of a
+ * node that restarts there, and the copy's clients would then write to the original.
+ */
+function describeCopies({ nodes }: ClusterFile, data: string): string | undefined {
+  const copies = nodes.filter(({ name }) => wasRefusedAsCopy(join(data, name))).length;
+  if (2 * copies <= nodes.length) return undefined;
+  return `SHERD_DATA_COPIED: ${copies} of the ${nodes.length} nodes in ${data} were refused as copies, so no node runs there. See "Copies of a cluster" in docs/run/operations.md.`;
 }
 
 interface NodeWatcher {

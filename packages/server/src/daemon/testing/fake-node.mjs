@@ -1,6 +1,6 @@
 // A fake `sherd node` for tests of the launcher. It reads its behaviour from a JSON file in its data directory, so a
-// test can change it between starts: {"node-1": "serve" | "refuse" | "crash" | "hang" | "deaf" | "mute" | "warn"}.
-import { appendFileSync, existsSync, readFileSync, writeSync } from "node:fs";
+// test can change it between starts: {"node-1": "serve" | "refuse" | "copy" | "crash" | "hang" | "deaf" | "mute" | "warn"}.
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 
@@ -32,6 +32,10 @@ process.on("message", (message) => {
 
 if (behaviour === "refuse") {
   writeSync(2, `${name}: SHERD_LOG_DAMAGED: the fake log is damaged.\n`);
+  process.exit(3);
+} else if (behaviour === "copy") {
+  mkdirSync(join(data, name), { recursive: true });
+  writeFileSync(join(data, name, "outdated"), "SHERD_DATA_COPIED");
   process.exit(3);
 } else if (behaviour === "crash") {
   process.exit(1);
