@@ -40,6 +40,23 @@ export const isLargeRequest = (args: readonly Uint8Array[], { wholeBytesMax }: L
   args.length > UNSPLIT_ARGUMENTS_MAX || encodedBytesOf(args) > wholeBytesMax;
 
 /**
+ * Orders large writes that are handled one at a time. The oldest and the smallest take turns, so the smallest does not
+ * wait for the whole queue, and none starves.
+ */
+export class LargeWriteTurns {
+  #isTurnOfSmallest = false;
+
+  /** Moves the write whose turn it is to the front. The others keep their order. `waiting` must not be empty. */
+  advance<Write>(waiting: Write[], bytesOf: (write: Write) => number): void {
+    if (this.#isTurnOfSmallest) {
+      const smallest = waiting.reduce((one, other) => (bytesOf(other) < bytesOf(one) ? other : one));
+      waiting.unshift(...waiting.splice(waiting.indexOf(smallest), 1));
+    }
+    this.#isTurnOfSmallest = !this.#isTurnOfSmallest;
+  }
+}
+
+/**
  * Estimates the work of decoding, validating or encoding a request of this size, for `WorkMeter`. A request may consist
  * of very short arguments, each of which costs far more than its bytes.
  */

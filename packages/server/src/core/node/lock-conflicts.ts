@@ -5,6 +5,8 @@ import type { Request } from "../replication/replica/index.ts";
 
 /** A request that meets a lock this many more times has keys that nearly every batch uses. */
 export const LOCK_RETRIES_MAX = 3;
+/** A request gets fewer retries if batches are so slow that it would wait for longer than this. */
+const RETRIES_MS_MAX = 1_000;
 /**
  * The first batches of a period still contain requests that fell back in the previous one. They must not cause a new
  * fallback, so a request gets one more retry for each of them.
@@ -26,6 +28,8 @@ class ShardConflicts {
   waiters: (() => void)[] | undefined;
   /** The counter of the last batch that the leader has reported. */
   batch = 0;
+  /** How long the last wait for a release took. */
+  waitedMs = 0;
   fallbackUntilMs: number = Number.NEGATIVE_INFINITY;
 }
 
@@ -53,7 +57,8 @@ export class LockConflicts {
     const { nowMs } = this.#node;
     if (nowMs >= shard.fallbackUntilMs) {
       const isDraining = shard.batch % FALLBACK_PERIOD_BATCHES < DRAINING_BATCHES;
-      if (retries < LOCK_RETRIES_MAX + (isDraining ? DRAINING_BATCHES : 0)) return true;
+      const hasTime = retries * shard.waitedMs < RETRIES_MS_MAX;
+      if (hasTime && retries < LOCK_RETRIES_MAX + (isDraining ? DRAINING_BATCHES : 0)) return true;
       coverageProbe("locks: conflicts fall back to the coordinator");
       shard.fallbackUntilMs = nowMs + FALLBACK_IDLE_MS;
     }
@@ -85,7 +90,9 @@ export class LockConflicts {
 
   #askLeader(shard: ShardConflicts, at: Slot, waiters: (() => void)[]): void {
     shard.waiters = waiters;
+    const askedMs = this.#node.nowMs;
     const complete = (reply: Reply): void => {
+      shard.waitedMs = this.#node.nowMs - askedMs;
       shard.waiters = undefined;
       if (reply.type === "integer") this.#onBatch(shard, at, Number(reply.value));
       // The locks are held for long, the shard is down, or its leader runs a release that lacks this read.

@@ -4,6 +4,7 @@ import {
   ENTRY_COST_MAX,
   firstLevelOf,
   type LargeRequestLimits,
+  LargeWriteTurns,
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, err, noEffectError } from "../../execution/commands/index.ts";
@@ -48,6 +49,7 @@ interface Attempt {
  */
 export class LargeWrites {
   readonly #limits: LargeRequestLimits;
+  readonly #turns: LargeWriteTurns = new LargeWriteTurns();
   #waiting: LargeWrite[] = [];
   /** The progress of the first waiting write. */
   #attempt: Attempt | undefined;
@@ -81,6 +83,7 @@ export class LargeWrites {
 
   /** Returns the next proposal. `canPropose` must be true. */
   next(term: Term, logTimeMs: number, nowMs: number): Proposal {
+    if (this.#attempt === undefined) this.#turns.advance(this.#waiting, ({ bytes }) => bytes);
     const write = this.#waiting[0] as LargeWrite;
     const { request, args } = write;
     // Another leader may have replaced the parts of an earlier term.

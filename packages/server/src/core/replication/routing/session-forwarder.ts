@@ -4,6 +4,7 @@ import {
   type GroupId,
   handlingWorkOf,
   isLargeRequest,
+  LargeWriteTurns,
   LEADER_CHANGE_MS,
   LEADER_WAIT_MS,
   type NodeId,
@@ -58,6 +59,8 @@ interface ForwardSession {
   readonly window: number;
   /** The time that is added to the timeouts of the writes. It is 0 except in a session for large writes. */
   readonly extraMs: number;
+  /** Only a session for large writes may change their order, before they get their numbers. */
+  readonly turns: LargeWriteTurns | undefined;
   /** When the shard last had a reachable leader. */
   leaderSeenMs: number;
   /** The id that the shard has given the session, or 0 if the session is not open. */
@@ -230,6 +233,7 @@ export class SessionForwarder {
         group,
         window: isLarge ? 1 : SESSION_REPLIES_MAX / 2,
         extraMs: isLarge ? this.#dependencies.largeRequests.extraMs : 0,
+        turns: sessions === this.#largeWriteSessions ? new LargeWriteTurns() : undefined,
         leaderSeenMs: 0,
         id: 0,
         openingId: 0,
@@ -253,6 +257,7 @@ export class SessionForwarder {
     const target = session.target;
     if (target === undefined) return;
     if (session.id === 0) return this.#open(session, target);
+    if (session.writes[0]?.sequence === 0) session.turns?.advance(session.writes, ({ args }) => encodedBytesOf(args));
     const window = Math.min(session.writes.length, session.window);
     const ackedBelow = this.#ackedBelow(session);
     while (session.sentCount < window) {

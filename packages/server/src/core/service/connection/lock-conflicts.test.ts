@@ -60,6 +60,18 @@ test.each(["period", "pause"])("after the last retry, conflicts go to the coordi
   expect(step(CONFLICT)).toEqual([WAIT]);
 });
 
+test("a write does not use up its retries behind slow batches", () => {
+  const { client, step, after } = cluster();
+  client.send("INCR", "a");
+  const retryAfter = (ms: number): string[] => {
+    step(CONFLICT);
+    after(ms);
+    return step(integer(0));
+  };
+  expect([retryAfter(600), retryAfter(600)]).toEqual([["incr"], ["incr"]]);
+  expect(step(CONFLICT)).toContain("*incr");
+});
+
 test("a write goes to the coordinator if the leader runs a release that cannot report its batches", () => {
   const { client, step } = cluster();
   client.send("INCR", "a");
