@@ -291,7 +291,7 @@ export class ChaosRun {
   #writeFindings(cluster: ProcessCluster, broken: readonly BrokenHistory[]): void {
     const faults = this.injected.map((one) => JSON.stringify(one)).join("\n");
     writeFileSync(join(cluster.directory, "faults.jsonl"), `${faults}\n`);
-    const causes = this.#record.during({ fromMs: 0, untilMs: Number.POSITIVE_INFINITY }).map(describeCause);
+    const causes = this.#record.seenDuring({ fromMs: 0, untilMs: Number.POSITIVE_INFINITY }).map(describeCause);
     writeFileSync(join(cluster.directory, "evidence.txt"), `${causes.join("\n")}\n`);
     for (const { key, lines } of broken) {
       writeFileSync(join(cluster.directory, `history-${key.replace(":", "-")}.txt`), `${lines.join("\n")}\n`);

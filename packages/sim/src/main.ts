@@ -28,6 +28,7 @@ Options:
   --min-faults N    Run consecutive seeds until the pauses of at least N faults have been measured.
   --publish         With --min-faults, store the table of pauses for the manual.
   --twice           Run each seed twice and check that the traces are identical.
+  --min-judged N    Fail a series if less than N % of the probed time had no excuse for a wait.
   --workers N       The number of worker processes for several runs (default: one per core).
   --profile NAME    The profile (default: the bug's, or "default" for a single run; of several seeds, half get "everything").
                     With "each", several seeds get all profiles in turn.
@@ -70,6 +71,7 @@ const readOptions = () =>
       engine: { type: "string" },
       minutes: { type: "string" },
       "min-faults": { type: "string" },
+      "min-judged": { type: "string" },
       publish: { type: "boolean", default: false },
       workers: { type: "string" },
       twice: { type: "boolean", default: false },
@@ -243,6 +245,11 @@ async function series(job: Job, limit: number | Until): Promise<number> {
     return 1;
   }
   summary.print();
+  const complaint = summary.judgedTooLittle(Number(values["min-judged"] ?? 0));
+  if (complaint !== undefined) {
+    console.error(`\n${complaint}`);
+    return 1;
+  }
   if (values.publish) publishPauses(summary);
   return summary.exitCode;
 }
@@ -275,6 +282,8 @@ function readJob(): Job {
     (values.minutes ?? values["min-faults"]) !== undefined || count(values.seeds ?? "1", "seeds") > 1 || values.twice;
   if (profile !== undefined && !(profile in PROFILES) && !(profile === "each" && several))
     throw new RangeError(`Unknown profile "${profile}".`);
+  if (values["min-judged"] !== undefined && !(count(values["min-judged"], "min-judged") <= 100 && several))
+    throw new RangeError("--min-judged needs several runs, and a percentage of at most 100.");
   if (values.minimize && several)
     throw new RangeError("--minimize needs a single run. Omit --seeds, --minutes, --min-faults and --twice.");
   if (bug !== undefined && bug !== "all" && bugByName(bug) === undefined) {

@@ -81,6 +81,13 @@ export class Summary {
     return this.#undecidedSeeds.length === 0 ? 0 : 3;
   }
 
+  /** Returns a complaint unless a wait of 5 s would have been a violation for at least this share of the probed time. */
+  judgedTooLittle(percentMin: number): string | undefined {
+    const percent = (100 * this.#coverage.of(SECONDS.judged)) / Math.max(1, this.#coverage.of(SECONDS.probed));
+    if (percent >= percentMin) return undefined;
+    return `Only ${Math.floor(percent)} % of the probed time had no excuse, and ${percentMin} % are required. Look for an excuse that has become too wide.`;
+  }
+
   /** Returns a one-line progress report. */
   line(): string {
     const minutes = ((performance.now() - this.#startedMs) / 60_000).toFixed(1);

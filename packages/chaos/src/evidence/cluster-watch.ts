@@ -36,7 +36,10 @@ export class ClusterWatch {
     const repeat = async (pauseMs: number, step: () => Promise<void> | void): Promise<void> => {
       for (; !this.#isStopped; await sleep(pauseMs)) await step();
     };
-    for (const host of names) this.#record.add("starting", { host }, 0);
+    for (const host of names) {
+      this.#record.add("down", { host }, 0, 0);
+      this.#record.add("starting", { host }, 0);
+    }
     this.#loops = [
       repeat(TICK_MS, () => {
         this.#tick();

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { bugByName, findBug } from "../bugs/index.ts";
 import type { SimHost } from "../node/index.ts";
+import { SlowApplying } from "../node/slow-applying.ts";
 import { Scenario } from "../testing/scenario.ts";
 import { AvailabilityCheck, SERVES } from "./index.ts";
 
@@ -40,6 +41,27 @@ test("one node that swallows its clients' writes is suspect after 2 s, and a vio
   expect(check.isSuspect).toBe(true);
   expect(() => check.awaitVerdict()).toThrow(SERVES);
 });
+
+test.each([1_500, 1_900])(
+  "replicas that take %i ms per entry are excused only if a fault has slowed them",
+  (entryMs) => {
+    const writeSlowly = (isInjected: boolean) => (): void => {
+      const [run] = probed();
+      // The record does not know this one, and so takes the delay for the server's own behavior.
+      const own = new SlowApplying(run.world);
+      for (const { node, process, slowApplying } of run.hosts) {
+        if (!isInjected) own.attach(node!, process!);
+        (isInjected ? slowApplying : own).entryMs = entryMs;
+      }
+      for (let at = 0; at < 200; at += 1) {
+        run.send(run.leader(), "set", `k${at}`);
+        run.runFor(100);
+      }
+    };
+    expect(writeSlowly(false)).toThrow(SERVES);
+    expect(writeSlowly(true)).not.toThrow();
+  },
+);
 
 test.each(["late-failover", "late-redial"])("the check finds the bug %s", { timeout: 240_000 }, (name) => {
   expect(findBug(bugByName(name)!).failure).toBeUndefined();

@@ -11,14 +11,11 @@ let keysTried = 0;
 /** Returns a key in the slot that no other client uses. */
 function keyIn(slot: Slot): string {
   for (; keysBySlot[slot] === undefined; keysTried += 1) {
-    const key = `avail:${keysTried}`;
+    const key = `availability:${keysTried}`;
     keysBySlot[slotOf(key)] ??= key;
   }
   return keysBySlot[slot];
 }
-
-/** The write is so short that no run counts it as large. A large write would wait behind all other large ones. */
-export const probeWriteTo = (slot: Slot): string[] => ["set", keyIn(slot), "", "xx"];
 
 /**
  * A client of one host with one write at a time. The write is `SET ... XX` of a key that never exists. It takes the
@@ -49,7 +46,7 @@ export class Probe {
     });
     if (this.#connection === undefined) return;
     this.sentMs = this.#world.nowMs;
-    this.#connection.send(encode(probeWriteTo(slot)));
+    this.#connection.send(encode(["set", keyIn(slot), "", "xx"]));
   }
 
   hangUp(): void {

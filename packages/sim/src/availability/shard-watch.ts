@@ -5,7 +5,7 @@ import type { SimHost } from "../node/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import type { Gap } from "./pauses.ts";
 import { Probe } from "./probe.ts";
-import { excusesOf, SECONDS, SERVES, SUSPECT_MS, WAIT_MS_MAX } from "./verdict.ts";
+import { excusesOf, SECONDS, SERVES, SUSPECT_MS, WAIT_MS_MAX, type Wait } from "./verdict.ts";
 
 const CAUSES_SHOWN = 40;
 
@@ -70,7 +70,8 @@ export class ShardWatch {
     const sinceMs = this.#cluster.world.nowMs - SUSPECT_MS;
     return [...this.#writes].some(
       ([{ host, sentMs }, write]) =>
-        write.sinceMs <= sinceMs && !this.#isExcused(host, write.groups, SUSPECT_MS, sentMs),
+        write.sinceMs <= sinceMs &&
+        !this.#isExcused(host, write.groups, SUSPECT_MS, { sinceMs: write.sinceMs, sentMs }),
     );
   }
 
@@ -83,10 +84,15 @@ export class ShardWatch {
     if (isJudged(WAIT_MS_MAX)) coverage.count(SECONDS.judged);
   }
 
-  #isExcused({ name }: SimHost, groups: Iterable<GroupId>, lastMs: number, sentMs?: number): boolean {
+  #isExcused(
+    { name }: SimHost,
+    groups: Iterable<GroupId>,
+    lastMs: number,
+    times?: Pick<Wait, "sinceMs" | "sentMs">,
+  ): boolean {
     const { evidence, world } = this.#cluster;
     const period = { fromMs: world.nowMs - lastMs, untilMs: world.nowMs };
-    return [...groups].some((group) => excusesOf(evidence, { ...period, host: name, group, sentMs }).length > 0);
+    return [...groups].some((group) => excusesOf(evidence, { ...period, host: name, group, ...times }).length > 0);
   }
 
   stop(): void {
@@ -97,13 +103,16 @@ export class ShardWatch {
   #judge({ host, lastError, sentMs }: Probe, { sinceMs, groups }: Write): void {
     const { evidence, world } = this.#cluster;
     const { nowMs } = world;
-    if (this.#isExcused(host, groups, WAIT_MS_MAX, sentMs)) return;
-    const causes = evidence.during({ fromMs: sinceMs, untilMs: nowMs }).slice(-CAUSES_SHOWN);
+    if (this.#isExcused(host, groups, WAIT_MS_MAX, { sinceMs, sentMs })) return;
+    const causes = evidence
+      .seenDuring({ fromMs: sinceMs, untilMs: nowMs })
+      .toSorted((one, other) => Math.min(one.untilMs, nowMs) - Math.min(other.untilMs, nowMs))
+      .slice(-CAUSES_SHOWN);
     const lines = [
       `A write to group ${[...groups].join(" or ")} through ${host.name} has waited since ${Math.round(sinceMs)} ms.`,
       ...(sentMs === undefined ? [] : [`It was last sent at ${Math.round(sentMs)} ms.`]),
       ...(lastError === undefined ? [] : [`Its last error was: ${lastError}`]),
-      "None of these causes excuses the last 5 s:",
+      "None of these causes excuses the last 5 s. A symptom counts only for a time after an injected cause:",
       ...causes.map((cause) => `  ${describeCause(cause)}`),
     ];
     throw new Violation(SERVES, lines.join("\n"));

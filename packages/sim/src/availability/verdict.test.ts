@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
-import { type CauseKind, FaultRecord, type Place } from "../evidence/index.ts";
+import { type CauseKind, FaultRecord, KINDS, type Place } from "../evidence/index.ts";
+import { judge } from "../excuses/index.ts";
+import { addExplained } from "../testing/explained.ts";
 import { excusesOf } from "./verdict.ts";
 
 /** By default, a cause lasts from just before the wait. */
@@ -19,6 +21,17 @@ const OTHER_GROUP_DOWN: readonly Entry[] = [
   ["down", { host: "d" }],
   ["down", { host: "e" }],
 ];
+
+function healthyRecord(): FaultRecord {
+  const record = new FaultRecord();
+  record.setVoters(0, [["c", "d", "e"]], 0);
+  record.setVoters(1, [["a", "b", "c"]], 0);
+  record.setVoters(2, [["c", "d", "e"]], 0);
+  record.add("leading", { host: "c", group: 1 }, 0);
+  record.add("leading", { host: "d", group: 2 }, 0);
+  record.add("leading", { host: "d", group: 0 }, 0);
+  return record;
+}
 
 test.each<[string, boolean, readonly Entry[]]>([
   ["nothing", false, []],
@@ -89,13 +102,27 @@ test.each<[string, boolean, readonly Entry[]]>([
   ["keys are locked, and messages are lost", true, [LOCKED, link("message lost", "d", "c")]],
   ["another group is locked and has no quorum", false, [replica("keys locked", "d", 2), ...OTHER_GROUP_DOWN]],
 ])("%s: excused is %s", (_, isExcused, entries) => {
-  const record = new FaultRecord();
-  record.setVoters(0, [["c", "d", "e"]], 0);
-  record.setVoters(1, [["a", "b", "c"]], 0);
-  record.setVoters(2, [["c", "d", "e"]], 0);
-  record.add("leading", { host: "c", group: 1 }, 0);
-  record.add("leading", { host: "d", group: 2 }, 0);
-  record.add("leading", { host: "d", group: 0 }, 0);
-  for (const [kind, place, fromMs = 19_000, untilMs] of entries) record.add(kind, place, fromMs, untilMs);
+  const record = healthyRecord();
+  for (const [kind, place, fromMs = 19_000, untilMs] of entries) addExplained(record, kind, place, fromMs, untilMs);
   expect(excusesOf(record, WAIT).length > 0).toBe(isExcused);
+});
+
+test("a write waits behind batches that read from a slow engine for at most 15 s", () => {
+  const record = healthyRecord();
+  for (const [kind, place] of [LOCKED, replica("slow reads under locks", "d", 2)])
+    addExplained(record, kind, place, 19_000);
+  expect([10_000, 9_999].map((sinceMs) => excusesOf(record, { ...WAIT, sinceMs }).length > 0)).toEqual([true, false]);
+});
+
+const OWN_STATES = (Object.keys(KINDS) as CauseKind[]).filter((kind) =>
+  ["symptom", "circumstance"].includes(KINDS[kind].origin),
+);
+
+test.each([...OWN_STATES.map((kind) => [[kind]]), [OWN_STATES]])("nothing injected, no excuse: %j", (kinds) => {
+  const record = healthyRecord();
+  const places = [..."abcde"].flatMap((host) => [{ host }, ...[0, 1, 2].map((group) => ({ host, group }))]);
+  for (const kind of kinds) for (const place of places) record.add(kind, place, 19_000);
+  expect(excusesOf(record, WAIT)).toEqual([]);
+  for (const error of ["CLUSTERDOWN The shard has no leader", "INDETERMINATE unknown", "MISCONF The disk", "LOADING "])
+    expect(judge({ ...WAIT, groups: [1], error }, record).isAllowed).toBe(false);
 });

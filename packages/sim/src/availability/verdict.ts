@@ -7,6 +7,8 @@ export const WAIT_MS_MAX = 5_000;
 export const SUSPECT_MS = 2_000;
 /** A node takes a silent link for dead after this time, and only then dials through a relay. */
 const LINK_TIMEOUT_MS = 5_000;
+/** A write waits its turn behind batches that read from a slow engine for at most this long. */
+const BEHIND_BATCHES_MS_MAX = 15_000;
 
 /** The counters of the seconds for which shards were probed, and of those in which a wait would have had no excuse. */
 export const SECONDS = {
@@ -19,6 +21,8 @@ export const SECONDS = {
 export interface Wait extends Period {
   readonly host: string;
   readonly group: number;
+  /** When the write was first sent. */
+  readonly sinceMs?: number | undefined;
   /** When the write in flight was sent, which may be before the period. */
   readonly sentMs?: number | undefined;
 }
@@ -49,11 +53,12 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
   if (links.length > 0 || locks.length === 0) return links;
   // A lock lasts until the coordinator and the batch's other shards have done their parts.
   const hosts = leaders.flatMap(({ place }) => place.host ?? []);
+  const mayQueue = untilMs - (wait.sinceMs ?? fromMs) <= BEHIND_BATCHES_MS_MAX;
   const elsewhere = [
     ...record.causesOfOutage({ fromMs, untilMs }),
     ...faultyLinksTo(record, leaders, hosts, wait),
     ...overloads,
-    ...causes.filter(({ kind }) => kind === "message lost" || kind === "slow reads under locks"),
+    ...causes.filter(({ kind }) => kind === "message lost" || (mayQueue && kind === "slow reads under locks")),
   ];
   return elsewhere.length === 0 ? [] : [...locks, ...elsewhere];
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { addExplained } from "../testing/explained.ts";
 import type { CauseKind } from "./kinds.ts";
 import type { Place } from "./place.ts";
 import { describeCause, FaultRecord } from "./record.ts";
@@ -11,7 +12,7 @@ function recordWith(entries: readonly Entry[]): FaultRecord {
   const record = new FaultRecord();
   record.setVoters(1, [["a", "b", "c"]], 0);
   record.setVoters(2, [["c", "d", "e"]], 0);
-  for (const [kind, place] of entries) record.add(kind, place, 150, 160);
+  for (const [kind, place] of entries) addExplained(record, kind, place, 150, 160);
   return record;
 }
 

@@ -1,6 +1,7 @@
-import { type CauseKind, failsItsPlace, preventsLeading } from "./kinds.ts";
+import { type CauseKind, failsItsPlace, KINDS, preventsLeading } from "./kinds.ts";
 import { concerns, describePlace, type Place } from "./place.ts";
 import { hasConnectedQuorum, type Voters } from "./quorums.ts";
+import { explainedPeriods } from "./tracing.ts";
 
 /** A period that includes both ends. While it lasts, `untilMs` is infinite. */
 export interface Period {
@@ -36,6 +37,7 @@ export const describeCause = ({ kind, place, fromMs, untilMs }: Cause): string =
 /** What was wrong in a run, when and where. It knows nothing of the simulator, and all times are the caller's. */
 export class FaultRecord {
   readonly #causes: Open<Cause>[] = [];
+  readonly #byKind: Map<CauseKind, Cause[]> = new Map();
   /** The newest cause of each kind and place. */
   readonly #newest: Map<string, Open<Cause>> = new Map();
   readonly #memberships: Map<number, Open<Membership>[]> = new Map();
@@ -56,6 +58,7 @@ export class FaultRecord {
     }
     const cause = { kind, place, fromMs, untilMs };
     this.#causes.push(cause);
+    if (this.#byKind.get(kind)?.push(cause) === undefined) this.#byKind.set(kind, [cause]);
     this.#newest.set(key, cause);
   }
 
@@ -75,10 +78,25 @@ export class FaultRecord {
     memberships.push({ voters, fromMs, untilMs: Number.POSITIVE_INFINITY });
   }
 
-  /** Returns all causes that overlap the period, wherever they were. */
-  during(period: Period): readonly Cause[] {
+  /** Returns all that was recorded in the period, also the symptoms that nothing explains. This is only for reports. */
+  seenDuring(period: Period): readonly Cause[] {
     this.#refresh();
     return this.#causes.filter((cause) => overlap(cause, period));
+  }
+
+  /**
+   * Returns all causes that overlap the period, wherever they were. A symptom is cut to the times for which an injected
+   * cause explains it. All other queries build on this one.
+   */
+  during(period: Period): readonly Cause[] {
+    return this.seenDuring(period).flatMap((seen) => {
+      const kind = KINDS[seen.kind];
+      if (kind.origin !== "symptom") return seen;
+      const causes = kind.causes.flatMap((cause) => this.#byKind.get(cause) ?? []);
+      return explainedPeriods(seen, kind, causes)
+        .filter((explained) => overlap(explained, period))
+        .map((explained) => ({ ...seen, ...explained }));
+    });
   }
 
   /**

@@ -9,9 +9,6 @@ const LAG_MS = 1_000;
 /** A replica that applies nothing for this long is stuck, which is no excuse. */
 const STUCK_MS = 2_000;
 
-/** A healthy disk answers a read far sooner. */
-const SLOW_ENGINE_MS = 100;
-
 interface Progress {
   /** The commit index at `committedMs`. */
   committed: number;
@@ -70,8 +67,8 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
     hosts.some(({ node }) => node?.replicaOf(group)?.leads === true && node.log.first(group) > lastIndex + 1);
   const cacheMisses = new WeakMap<object, number>();
   const readsSlowly = (simHost: SimHost): boolean => {
-    const { store, engineMsMax } = simHost;
-    if (store === undefined || engineMsMax < SLOW_ENGINE_MS) return false;
+    const { store, hasSlowEngine } = simHost;
+    if (store === undefined || !hasSlowEngine) return false;
     const [before, now] = [cacheMisses.get(store) ?? 0, store.stats.cacheMisses];
     cacheMisses.set(store, now);
     return now !== before;
@@ -83,8 +80,10 @@ export function replicaSource(world: World, hosts: readonly SimHost[]): Source {
       for (const replica of node?.replicas() ?? []) {
         const { group, stopped, serves, transfers } = replica;
         if (!serves) report(stopped === undefined ? "replica vote-only" : "replica stopped", { host, group });
+        const isReceiving = transfers.isReceiving || transfers.installing;
+        if (!serves || isReceiving) report("state given up", { host, group });
         if (stopped !== undefined) continue;
-        if (transfers.isReceiving || transfers.installing) report("receiving a snapshot", { host, group });
+        if (isReceiving) report("receiving a snapshot", { host, group });
         else if (needsSnapshot(replica)) report("needs a snapshot", { host, group });
         // `replica.committed` is 0 after a start, until the commit index changes.
         const committed = node?.components.host.commitIndexOf(group) ?? 0;

@@ -19,6 +19,8 @@ const STRIKES: Readonly<Record<string, Strike>> = {
   "disk hung (n1)": (_, { disk }) => disk.hang(),
   "disk slow (n1)": (_, { disk }) => disk.operations.delays.set("store read", () => 50),
   "disk full (n1)": (_, { disk }) => Object.assign(disk, { capacityBytes: disk.usedBytes() + 2 ** 24 }),
+  "disk small (n1)": (_, { disk }) => Object.assign(disk, { capacityBytes: 2 ** 40 }),
+  "slow applying (n1)": (_, { slowApplying }) => Object.assign(slowApplying, { entryMs: 10 }),
   "clock wrong (n1)": (_, { clocks }) => Object.assign(clocks, { wallOffsetMs: 5_000 }),
   "link cut (n2 to n1)": (run, host) => run.isolate(host),
   "link slow (n1 to n2)": ({ cluster }, one, other) => cluster.network.slow(one.info.id, other.info.id, 20, 50),
@@ -33,7 +35,7 @@ test.each(Object.entries(STRIKES))("the record finds %s by itself", (expected, s
   run.runFor(100);
   const found = (): string[] =>
     cluster.evidence
-      .during({ fromMs: world.nowMs, untilMs: world.nowMs })
+      .seenDuring({ fromMs: world.nowMs, untilMs: world.nowMs })
       .flatMap(({ kind, place }) => (kind === "leading" ? [] : keyOf(kind, place)));
   expect(found()).toEqual([]);
   strike(run, hosts[0] as SimHost, hosts[1] as SimHost);
@@ -88,6 +90,6 @@ test.each([
     run.post([`HSET d:${at} t a n ${at}`]);
     run.runFor(100);
   }
-  const causes = cluster.evidence.during({ fromMs: world.nowMs - 5_000, untilMs: world.nowMs });
+  const causes = cluster.evidence.seenDuring({ fromMs: world.nowMs - 5_000, untilMs: world.nowMs });
   expect(causes.some(({ kind }) => kind === "leader overloaded")).toBe(expected.isOverloaded);
 });

@@ -39,9 +39,11 @@ export function hostSource(world: World, simHost: SimHost): Source {
     if (disk.isHung) report("disk hung", place);
     const isEngineDelayed = process !== undefined && hasDelayed(process, process.delayedEngineRequests);
     if (disk.isSlow || isEngineDelayed) report("disk slow", place);
-    // A node notices free space only at its next check.
-    const lacksSpace = Number.isFinite(disk.capacityBytes) && disk.freeBytes < DISK_RESERVE_BYTES;
-    if (lacksSpace || node?.diskFull === true) report("disk full", place);
+    const isLimited = Number.isFinite(disk.capacityBytes);
+    if (isLimited) report(disk.freeBytes < DISK_RESERVE_BYTES ? "disk full" : "disk small", place);
+    if (node?.diskFull === true) report("reports a full disk", place);
+    if (simHost.slowApplying.entryMs > 0) report("slow applying", place);
+    if (simHost.hasSlowEngine) report("slow engine", place);
     if (simHost.mayHaveLostData) report("disk damaged", place);
     const drift = clocks.steadyRate - 1;
     if (Math.abs(drift) > DRIFT_MAX) report("clock drifting", place);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type CauseKind, FaultRecord, type Place } from "../evidence/index.ts";
+import { addExplained } from "../testing/explained.ts";
 import { judge, needsExcuse, outcomeOf } from "./excuse.ts";
 import type { Circumstances, Incident } from "./incident.ts";
 import { describeNeed, type Need } from "./needs.ts";
@@ -138,9 +139,9 @@ describe.each(Object.entries(EXCUSES))("%s", (name, row) => {
   );
   const recordWith = (...cause: Parameters<FaultRecord["add"]>): FaultRecord => {
     const record = healthyRecord();
-    if (cause[0] === "disk full")
-      for (const host of ["a", "c"]) record.add("lags in applying", { host, group: GROUP }, 0);
-    record.add(...cause);
+    if (cause[0] === "disk full" || cause[0] === "reports a full disk")
+      for (const host of ["a", "c"]) addExplained(record, "lags in applying", { host, group: GROUP }, 0);
+    addExplained(record, ...cause);
     return record;
   };
 

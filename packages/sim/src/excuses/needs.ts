@@ -145,7 +145,7 @@ function lacksSuccessor({ place: { host: leader, group } }: Cause, period: Perio
       .causesOf({ ...period, group })
       .filter(({ kind }) => failsItsPlace(kind) || HINDERS_TRANSFER.includes(kind)),
     ...earlier.filter(({ kind, place }) => (kind === "disk slow" || kind === "disk hung") && place.host !== leader),
-  ].filter(({ kind, place }) => kind !== "disk full" || place.host !== leader);
+  ].filter(({ kind, place }) => (kind !== "disk full" && kind !== "reports a full disk") || place.host !== leader);
   const isHindered = (voter: string): boolean =>
     voter === leader ||
     obstacles.some(({ place: { host, to } }) =>

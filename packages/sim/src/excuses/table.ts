@@ -51,7 +51,7 @@ const OUTAGE = [
 ] as const;
 const PROXY_OUTAGE = [...OUTAGE, need("failure", "proxy", RECOVERY_MS)] as const;
 const WRONG_CLOCK = need(["clock wrong", "clock drifting"], "anywhere", RECOVERY_MS);
-const FULL_DISK = need(["disk full"], "irreplaceable leader", RECOVERY_MS);
+const FULL_DISK = need(["disk full", "reports a full disk"], "irreplaceable leader", RECOVERY_MS);
 const CEILING = need(["ceiling exceeded"], "leader", GOSSIP_MS);
 const OLD_LEVEL = need(["level not raised", "no coordinator"], "group", GOSSIP_MS);
 const HANDOVER = need(["slots handed over"], "anywhere", RECOVERY_MS);
@@ -160,7 +160,7 @@ const OF_NODES: Table = {
   "snapshot lost": refusal(
     /^SNAPSHOTLOST /,
     "snapshot",
-    need(["down", "disk full", "receiving a snapshot", "replica stopped", "replica vote-only"], "group", EVER),
+    need(["down", "disk full", "reports a full disk", "state given up"], "group", EVER),
   ),
   "node cut off": hidden({
     ...anomaly("disconnect", "unknown", need("failure", "shards", RECOVERY_MS)),

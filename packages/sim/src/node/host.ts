@@ -227,11 +227,12 @@ export class SimHost {
     return this.alive ? this.#engine : undefined;
   }
 
-  /** Accepts client connections. Undefined while the node is not serving. */
-  get engineMsMax(): number {
-    return this.#options.engineMs[1];
+  /** A healthy disk answers a read far sooner than in 50 ms. */
+  get hasSlowEngine(): boolean {
+    return this.#options.engineMs[1] >= 50;
   }
 
+  /** Accepts client connections. Undefined while the node is not serving. */
   get connections(): Connections | undefined {
     return this.alive ? this.#connections : undefined;
   }
