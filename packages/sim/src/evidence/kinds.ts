@@ -20,7 +20,7 @@ const FAULTS = {
   "link slow": true,
   "link lossy": true,
   "connection broken": true,
-  /** A fault has left a connection that delivers nothing, and its node has not closed it yet. */
+  /** A fault has left a connection that delivers nothing, and its nodes have not closed it yet. */
   "connection stalled": true,
   "message lost": false,
   // A group

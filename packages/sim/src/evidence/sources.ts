@@ -61,7 +61,8 @@ export function networkSource(network: SimNetwork, names: ReadonlyMap<NodeId, st
       if (link.blocked || network.filtersDials(link)) report("link cut", place);
       if (link.isSlow) report("link slow", place);
       if (link.packetLoss > 0 || Number.isFinite(link.packetBytesMax)) report("link lossy", place);
-      if (link.stalledConnections.size > 0) report("connection stalled", place);
+      const isStalled = link.stalledConnections.size > 0 || link.halfOpenConnections.some((waits) => waits());
+      if (isStalled) report("connection stalled", place);
       if (hasBroken(link, link.brokenConnections)) report("connection broken", place);
       if (hasLost(link, link.lostMessages)) report("message lost", place);
     }

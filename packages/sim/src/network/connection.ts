@@ -9,6 +9,8 @@ const BUFFER_BYTES: number = 256 * 1024;
 const WHOLE_PROBABILITY = 0.8;
 /** The timeout doubles with each further loss of the same packet. */
 const RETRANSMISSION_MS = 200;
+/** The record counts a stalled connection for this long after only its sender has closed it. */
+const HALF_OPEN_MS_MAX = 15_000;
 
 /** An item in flight to the peer: bytes, or the end of the stream. */
 type Parcel = { readonly bytes: Uint8Array } | { readonly end: CloseReason };
@@ -140,7 +142,10 @@ export class SimConnection implements Connection {
   #leave(): void {
     this.closed = true;
     this.endpoint.connections.delete(this);
-    this.link.stalledConnections.delete(this);
+    if (!this.link.stalledConnections.delete(this)) return;
+    // The end of the stream is held up too, so the other end goes on waiting.
+    const untilMs = this.#world.nowMs + HALF_OPEN_MS_MAX;
+    this.link.halfOpenConnections.push(() => this.other?.closed === false && this.#world.nowMs <= untilMs);
   }
 
   #stall(): void {

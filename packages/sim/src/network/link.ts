@@ -14,6 +14,8 @@ export class Link {
   lostMessages = 0;
   /** The open connections whose data will never arrive. */
   readonly stalledConnections: Set<object> = new Set();
+  /** For each stalled connection that its sender has closed, whether the other end still waits. */
+  readonly halfOpenConnections: (() => boolean)[] = [];
   readonly #world: World;
   readonly #random: Random;
   readonly #latencyMs: readonly [number, number];
