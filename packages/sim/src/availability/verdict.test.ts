@@ -120,7 +120,10 @@ const OWN_STATES = (Object.keys(KINDS) as CauseKind[]).filter((kind) =>
 
 test.each([...OWN_STATES.map((kind) => [[kind]]), [OWN_STATES]])("nothing injected, no excuse: %j", (kinds) => {
   const record = healthyRecord();
-  const places = [..."abcde"].flatMap((host) => [{ host }, ...[0, 1, 2].map((group) => ({ host, group }))]);
+  const places = ["a", "b", "c", "d", "e"].flatMap((host) => [
+    { host },
+    ...[0, 1, 2].map((group) => ({ host, group })),
+  ]);
   for (const kind of kinds) for (const place of places) record.add(kind, place, 19_000);
   expect(excusesOf(record, WAIT)).toEqual([]);
   for (const error of ["CLUSTERDOWN The shard has no leader", "INDETERMINATE unknown", "MISCONF The disk", "LOADING "])
