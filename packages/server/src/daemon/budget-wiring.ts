@@ -8,9 +8,10 @@ import type { RaftCore } from "../core/raft/index.ts";
 import type { Store, StoreOptions } from "../core/storage/store/index.ts";
 import { indexedEntriesMaxFor, type LogOptions } from "../core/storage/wal/index.ts";
 import type { LevelEngineOptions, ThreadEngine } from "../platform/leveldb/index.ts";
-import { availableMemory, returnedBytesMax, ThreadHeap } from "../platform/memory.ts";
+import { availableMemory, residentBytes, returnedBytesMax, ThreadHeap } from "../platform/memory.ts";
 import { limitYoungGeneration } from "../platform/young-generation.ts";
 import { MemoryController } from "./memory-controller.ts";
+import { MemoryGuard } from "./memory-guard.ts";
 import type { NodeConfig } from "./node-config.ts";
 import type { NodeTls } from "./tls.ts";
 
@@ -62,6 +63,7 @@ export function controlMemory(
     heap,
     // An embedded node shares its process with a program that the budget does not limit.
     residentBytes: isMainThread ? () => heap.residentBytes : () => 0,
+    ...(isMainThread && { guard: new MemoryGuard(budget.totalBytes, heap, residentBytes) }),
     returnedBytesMax: isMainThread ? returnedBytesMax() : 0,
     searchBytes: () => node.components.host.indexing.searchBytes + node.aggregationMemory.bytes,
     engineBytes: engine.memoryBytes,

@@ -409,6 +409,7 @@ class ComposedNode implements RunningNode {
     let checkedMs = env.monotonicMs();
     const timer = new LoopTimer(() => {
       clock.onTimer();
+      parts.memory.onIteration(env.monotonicMs());
       parts.memory.tick();
       users.poll();
       // These checks run with the ticks, so that they cause no extra wakeups in an idle process.
@@ -422,6 +423,7 @@ class ComposedNode implements RunningNode {
     });
     const clock = new TickClock(env, peers, node.components.loop, (ms) => timer.set(ms));
     scheduler.start(() => {
+      parts.memory.onIteration(env.monotonicMs());
       node.components.loop.runIteration();
       clock.afterIteration();
       // A temporary node has nothing to catch up on, so it needs only a few of these checks.

@@ -1,5 +1,6 @@
 import { type BudgetUse, type MemoryBudget, MIB, TLS_CONNECTION_NATIVE_BYTES } from "../core/base/index.ts";
 import type { Heap } from "../platform/memory.ts";
+import type { MemoryGuard } from "./memory-guard.ts";
 
 /**
  * The least memory of the runtime: Node's code, the compiled code, the stacks, the heaps of the engine's threads, and
@@ -55,6 +56,8 @@ export interface MemoryUsers {
   residentBytes(): number;
   /** While the row cache is at most this large, the memory of evicted rows leaves RSS, so that any other user can take it. */
   readonly returnedBytesMax: number;
+  /** Frees garbage between ticks. */
+  readonly guard?: Pick<MemoryGuard, "check" | "roomBytes">;
   /** Returns the memory that searches and aggregations have reserved. It is part of the heap. */
   searchBytes(): number;
   /** Returns the memory of the storage engine. */
@@ -119,6 +122,11 @@ export class MemoryController implements BudgetUse {
     this.#users = users;
     this.#garbageBytes = Math.min(GARBAGE_BYTES_MAX, budget.totalBytes * GARBAGE_FRACTION);
     this.tick();
+  }
+
+  /** Must be called between the iterations of the event loop. */
+  onIteration(nowMs: number): void {
+    this.#users.guard?.check(nowMs);
   }
 
   /** Must be called about every TICK_MS. */
@@ -188,7 +196,8 @@ export class MemoryController implements BudgetUse {
     const unexplainedBytes = Math.min(Math.max(0, heldBytes - heapBytes), totalBytes * UNEXPLAINED_FRACTION_MAX);
     this.#unexplainedBytes += UNEXPLAINED_WEIGHT * (unexplainedBytes - this.#unexplainedBytes);
     // The engine can grow by a flush at once.
-    const marginBytes = flushBytes + Math.max(totalBytes * MARGIN_FRACTION, this.#burstBytes);
+    const burstBytes = Math.max(totalBytes * MARGIN_FRACTION, this.#burstBytes);
+    const marginBytes = Math.max(flushBytes + burstBytes, this.#users.guard?.roomBytes ?? 0);
     return Math.min(limitIfReturnedMax, totalBytes - outsideBytes - this.#unexplainedBytes - marginBytes);
   }
 

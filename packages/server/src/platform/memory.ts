@@ -52,6 +52,16 @@ export function memoryUsage(): NodeJS.MemoryUsage {
   }
 }
 
+/** Returns the RSS of the process, or 0 if it cannot be read. This is much cheaper than `memoryUsage`. */
+export function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    return 0;
+  }
+}
+
 /** The JavaScript memory of one thread. */
 export interface Heap {
   /** The size of the heap and of all buffers, including garbage but not WebAssembly memories. */
@@ -127,6 +137,14 @@ export class ThreadHeap implements Heap {
     this.#gc ??= globalThis.gc === undefined ? exposedCollector() : () => globalThis.gc?.();
     this.#gc();
     this.#counted = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Runs a full garbage collection, and returns when the freed memory has left RSS. */
+  reclaim(): void {
+    if (MAY_SET_FLAGS) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+    this.collect();
+    if (MAY_SET_FLAGS) setFlagsFromString("--concurrent-array-buffer-sweeping");
+    this.trim();
   }
 }
 
