@@ -131,6 +131,7 @@ export class ClientReaper {
     const oldestMs = nowMs - this.#shared.settings.timeoutSeconds * 1000;
     for (const client of this.#shared.all) {
       if (client.activeMs > oldestMs || client.hasPendingCommands || client.isListening) continue;
+      if (this.#shared.inputTurns.isWaiting(client)) continue;
       this.closedIdle += 1;
       client.kill();
     }
@@ -167,7 +168,7 @@ export class ClientReaper {
     this.#partialCommands.clear();
     if (!this.isUnderPressure) return;
     for (const client of this.#shared.all) {
-      if (client.hasPendingCommands || !client.hasPartialInput) continue;
+      if (client.hasPendingCommands || !client.hasPartialInput || this.#shared.inputTurns.isWaiting(client)) continue;
       const { commands, inputBytes } = client;
       const previous = before.get(client);
       if (previous?.commands === commands && inputBytes - previous.inputBytes < PARTIAL_COMMAND_GROWTH_BYTES_MIN) {

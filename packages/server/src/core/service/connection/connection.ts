@@ -1,5 +1,6 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { NIL, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import { INPUT_BYTES_EXEMPT } from "../../execution/resp/index.ts";
 import { type EncodedMessages, SHARED_BYTES_MIN } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
@@ -284,7 +285,8 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override get waitsForNode(): boolean {
-    return (this.hasPendingCommands || this.#hasWaitingInput) && this.socket.pendingBytes === 0;
+    const waits = this.hasPendingCommands || this.#hasWaitingInput || this.#shared.inputTurns.isWaiting(this);
+    return waits && this.socket.pendingBytes === 0;
   }
 
   override kill(): void {
@@ -367,7 +369,13 @@ export class Connection extends Client implements ScheduledWork {
     // A connection that accepts no more commands still reads its input, and discards it. Otherwise a client that is
     // still writing would never get to read its last replies. Closing a socket with unread input would also reset the
     // connection.
-    const shouldRead = this.#isClosing || this.#isInputEnded || (this.backlog.acceptsMore && !this.#mustStayPaused());
+    const discards = this.#isClosing || this.#isInputEnded;
+    // A proxy repeats a refused command by itself, and would send a waiting one to the other nodes too.
+    const isProxy = this.proxyToken !== undefined || this.lane !== undefined;
+    const isActive = !discards && !isProxy && !this.closed && !this.#isStalled();
+    const isSending = isActive && !this.#hasWaitingInput && this.parser.bufferedBytes > INPUT_BYTES_EXEMPT;
+    const hasTurn = this.#shared.inputTurns.mayRead(this, isSending, isActive && this.#hasWaitingInput);
+    const shouldRead = discards || (hasTurn && this.backlog.acceptsMore && !this.#mustStayPaused());
     const isReading = !this.#isSocketPaused;
     if (shouldRead === isReading) return;
     this.#isSocketPaused = !shouldRead;

@@ -18,6 +18,7 @@ import { ClosedProxied } from "./closed-proxied.ts";
 import { ClosingSockets } from "./closing-sockets.ts";
 import { withClusterDefaults } from "./cluster-defaults.ts";
 import { Backlogs } from "./input-backlog.ts";
+import { InputTurns } from "./input-turns.ts";
 import { IntakeTimeSlice } from "./intake-time-slice.ts";
 import { KnownProxies } from "./known-proxies.ts";
 import { LaneClients } from "./lane-clients.ts";
@@ -80,6 +81,7 @@ export class SharedState {
   readonly tracking: Tracking;
   readonly budget: MemoryBudget;
   readonly input: SharedInputBudget;
+  readonly inputTurns: InputTurns<Client>;
   readonly backlogs: Backlogs<Client>;
   readonly statistics: CommandStatistics = new CommandStatistics();
   readonly sinceReset: ResetBaseline = new ResetBaseline(this.statistics);
@@ -115,7 +117,11 @@ export class SharedState {
     this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
-    node.onTick(() => this.input.tick());
+    this.inputTurns = new InputTurns(this.input, (client) => {
+      client.wake();
+      node.requestIteration();
+    });
+    node.onTick(() => this.input.tick() ?? this.inputTurns.tick());
     this.access = new Access(serverInfo.secrets, serverInfo.configuredUsers, serverInfo.reliesOnPasswords);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
     this.settings.start(serverInfo.parameters ?? []);
@@ -173,6 +179,7 @@ export class SharedState {
 
   remove(client: Client): void {
     this.clients.delete(client.id);
+    this.inputTurns.leave(client);
     this.proxies.onClose(client);
     if (client.isRedirectTarget && client.proxyToken !== undefined) this.#closeRedirectingTo(client);
   }

@@ -1,0 +1,29 @@
+/** Loads that make garbage quickly stay within the smallest budget. */
+import { randomBytes } from "node:crypto";
+import { expect, test } from "vitest";
+import { startCappedCluster } from "../harness/capped-cluster.ts";
+import { startOfReply, upTo } from "../harness/long-commands.ts";
+
+const MIB = 1024 * 1024;
+const ENTRIES = 150_000;
+const ADD_ENTRIES = "for i = 1, 5000 do redis.call('xadd', KEYS[1], '*', 'job', ARGV[1]) end";
+
+test("a bulk load, the largest XREADGROUP and 40 concurrent SETs of 6 MiB all succeed within the budget", async () => {
+  const { ports, callAll, expectWithinBudget } = await startCappedCluster(1);
+  const value = randomBytes(6 * MIB);
+
+  await callAll([["xgroup", "create", "jobs", "workers", "0", "mkstream"]]);
+  for (const _ of upTo(ENTRIES / 5_000)) await callAll([["eval", ADD_ENTRIES, "1", "jobs", "x".repeat(100)]]);
+  // This fills the row cache, so that the later steps find no free memory.
+  for (const batch of upTo(50))
+    await callAll(upTo(128).map((at) => ["set", `${batch}:${at}`, value.subarray(0, 30_000)]));
+  await expectWithinBudget("a bulk load");
+
+  const read = await startOfReply(ports.directly, "xreadgroup group workers one streams jobs >".split(" "));
+  expect(read).toContain(`*${ENTRIES}\r\n`);
+  await expectWithinBudget("XREADGROUP");
+
+  const replies = await Promise.all(upTo(40).map((at) => startOfReply(ports.directly, ["set", `large:${at}`, value])));
+  expect(replies.filter((reply) => !reply.startsWith("+OK"))).toEqual([]);
+  await expectWithinBudget("40 SETs");
+}, 240_000);
