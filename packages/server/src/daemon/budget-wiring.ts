@@ -81,6 +81,7 @@ export function controlMemory(
     limitRowCache: (bytes) => store.limitCache(bytes),
     limitKeyIndex: (bytes, shrinkAboveBytes) => store.limitKeyIndex(bytes, shrinkAboveBytes),
   });
+  node.components.busyNodes.onLongWork = (nowMs) => controller.onLongWork(nowMs);
   log("info", `the memory budget is ${mib(budget.totalBytes)} MiB`, {
     rowCacheMib: mib(controller.rowCacheLimitBytes),
     memtableMib: mib(budget.memtableBytes),

@@ -124,8 +124,15 @@ export class MemoryController implements BudgetUse {
     this.tick();
   }
 
-  /** Must be called between the iterations of the event loop. */
+  /** Must be called between the iterations of the event loop. The caches shrink at once if freeing garbage is not enough. */
   onIteration(nowMs: number): void {
+    if (this.#users.guard?.check(nowMs) !== true) return;
+    this.#hasJustCollected = true;
+    this.tick();
+  }
+
+  /** Must be called during long commands, while which the caches cannot shrink. */
+  onLongWork(nowMs: number): void {
     this.#users.guard?.check(nowMs);
   }
 

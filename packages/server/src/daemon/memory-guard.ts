@@ -6,7 +6,7 @@ type Reclaimer = Pick<ThreadHeap, "reclaim">;
 /** Reading RSS takes a system call, so it is done at most this often. */
 const CHECK_MS = 4;
 /** The least room that is kept below the budget. One iteration can make several copies of a value of 8 MiB. */
-const ROOM_BYTES_MIN: number = 40 * MIB;
+const ROOM_BYTES_MIN: number = 48 * MIB;
 const ROOM_BYTES_MAX: number = 96 * MIB;
 /** The room is this many times the recent largest growth of RSS between two checks. */
 const ROOM_PER_JUMP = 2;
@@ -18,7 +18,7 @@ const GROWTH_FRACTION = 1 / 32;
 const RETRY_MS_MIN = 500;
 
 /**
- * Frees garbage between the iterations of the event loop, before it takes RSS beyond the budget. Large requests and
+ * Frees garbage between iterations and during long commands, before it takes RSS beyond the budget. Large requests and
  * replies leave garbage faster than `MemoryController` ticks, and the C library keeps the pages of freed socket buffers.
  */
 export class MemoryGuard {
@@ -40,23 +40,25 @@ export class MemoryGuard {
     this.#lastBytes = residentBytes();
   }
 
-  check(nowMs: number): void {
+  /** Returns true if it has freed garbage, and the memory in use still reaches into the room. */
+  check(nowMs: number): boolean {
     const elapsedMs = nowMs - this.#checkedMs;
-    if (elapsedMs < CHECK_MS) return;
+    if (elapsedMs < CHECK_MS) return false;
     this.#checkedMs = nowMs;
     const total = this.#totalBytes;
     const bytes = this.#residentBytes();
     this.#jumpBytes = Math.max(bytes - this.#lastBytes, this.#jumpBytes * Math.exp(-elapsedMs / JUMP_MEMORY_MS));
     this.#lastBytes = bytes;
     this.#lowBytes = Math.min(this.#lowBytes, bytes);
-    if (bytes <= total - this.roomBytes) return;
+    if (bytes <= total - this.roomBytes) return false;
     const hasGrown = bytes - this.#lowBytes >= total * GROWTH_FRACTION;
-    if (!hasGrown && nowMs - this.#reclaimedMs < this.#retryMs) return;
+    if (!hasGrown && nowMs - this.#reclaimedMs < this.#retryMs) return false;
     this.#heap.reclaim();
     this.#lastBytes = this.#residentBytes();
     this.#lowBytes = this.#lastBytes;
     this.#reclaimedMs = nowMs;
     this.#retryMs = hasGrown || bytes - this.#lastBytes >= total * GROWTH_FRACTION ? RETRY_MS_MIN : 2 * this.#retryMs;
+    return this.#lastBytes > total - this.roomBytes;
   }
 
   /** The room that the caches must leave, or garbage would have to be freed all the time. */

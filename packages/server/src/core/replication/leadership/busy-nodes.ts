@@ -50,6 +50,8 @@ export interface BusyNodesDependencies {
 export class BusyNodes {
   /** Everything on this node that may run for long adds its work here. */
   readonly meter: WorkMeter;
+  /** Called about every millisecond during a long command. It must not touch rows. */
+  onLongWork: ((nowMs: number) => void) | undefined;
   readonly #deps: BusyNodesDependencies;
   readonly #noticeMs: number;
   readonly #blockedPeers: Map<NodeId, BusyNotice> = new Map();
@@ -77,6 +79,7 @@ export class BusyNodes {
   #onWork(comingBytes: number): void {
     const { env } = this.#deps;
     const nowMs = env.monotonicMs();
+    this.onLongWork?.(nowMs);
     if (this.#noticeAtMs === undefined) {
       this.#noticeAtMs = nowMs + this.#noticeMs;
       // Work can also happen between iterations. Only `endIteration` reports that it is over, so an iteration must
