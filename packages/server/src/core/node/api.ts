@@ -243,4 +243,6 @@ export interface NodeApi {
   onTick(listener: TickListener): void;
   /** Schedules an iteration. Code that produces output outside an iteration must call this. */
   requestIteration(): void;
+  /** The size of the requests that wait on this node because their leaders take no more. */
+  readonly overloadBytes?: number;
 }

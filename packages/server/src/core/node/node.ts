@@ -415,6 +415,10 @@ export class Node implements NodeApi {
     return this.components.replicas.get(group);
   }
 
+  get overloadBytes(): number {
+    return this.components.routing.overloadBytes;
+  }
+
   /** Set by the daemon, which monitors the disk. While it is true, this node takes no writes that add data as a leader. */
   get diskFull(): boolean {
     return this.components.eligibility.diskFull;

@@ -126,6 +126,13 @@ export class Router {
     return [...this.#queues].filter(([, queue]) => check.matchesAny(queue)).map(([group]) => group);
   }
 
+  /** The size of the requests that wait for busy leaders. It is 0 while some wait for an election, which is no overload. */
+  get overloadBytes(): number {
+    for (const group of this.#queues.keys())
+      if (this.#dependencies.hints.reachableLeader(group) === undefined) return 0;
+    return this.#waitingBytes;
+  }
+
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     const queue = this.#queues.get(group);
     const arrivedMs = this.#arrivals.nowMs();

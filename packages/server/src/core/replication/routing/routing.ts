@@ -157,6 +157,11 @@ export class Routing {
     );
   }
 
+  /** See `Router.overloadBytes`. */
+  get overloadBytes(): number {
+    return this.#router.overloadBytes;
+  }
+
   /** The requests that wait for a route. */
   get waiting(): number {
     return this.#router.waiting;

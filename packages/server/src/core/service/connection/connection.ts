@@ -370,9 +370,8 @@ export class Connection extends Client implements ScheduledWork {
     // still writing would never get to read its last replies. Closing a socket with unread input would also reset the
     // connection.
     const discards = this.#isClosing || this.#isInputEnded;
-    // A proxy repeats a refused command by itself, and would send a waiting one to the other nodes too.
-    const isProxy = this.proxyToken !== undefined || this.lane !== undefined;
-    const isActive = !discards && !isProxy && !this.closed && !this.#isStalled();
+    // A lane carries the commands of many clients, and none of them is very long.
+    const isActive = !discards && this.lane === undefined && !this.closed && !this.#isStalled();
     const isSending = isActive && !this.#hasWaitingInput && this.parser.bufferedBytes > INPUT_BYTES_EXEMPT;
     const hasTurn = this.#shared.inputTurns.mayRead(this, isSending, isActive && this.#hasWaitingInput);
     const shouldRead = discards || (hasTurn && this.backlog.acceptsMore && !this.#mustStayPaused());

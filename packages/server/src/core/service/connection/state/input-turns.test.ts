@@ -8,14 +8,15 @@ type Client = ReturnType<typeof newClient>;
 function setup() {
   const memory = { bytesMax: 100, reservedBytes: 50 };
   const woken: Client[] = [];
-  const turns = new InputTurns<Client>(memory, (client) => woken.push(client));
+  const node = { overloadBytes: 0 };
+  const turns = new InputTurns<Client>(memory, node, (client) => woken.push(client));
   const clients = [newClient(), newClient(), newClient()] as const;
   const reading = (): boolean[] => clients.map((client) => turns.mayRead(client, true, false));
   const runSecond = (): void => {
     for (let tick = 0; tick < 20; tick += 1) turns.tick();
   };
   expect(reading()).toEqual([true, false, false]);
-  return { memory, woken, turns, clients, reading, runSecond };
+  return { memory, node, woken, turns, clients, reading, runSecond };
 }
 
 test("a turn lasts until its command has started, and then the client queues again", () => {
@@ -36,6 +37,20 @@ test("short commands never wait, and long ones only while the memory is in deman
   turns.tick();
   expect(woken).toHaveLength(2);
   expect(reading()).toEqual([true, true, true]);
+});
+
+test("no turn begins while started commands pile up", () => {
+  const { turns, memory, node, clients, woken, runSecond } = setup();
+  memory.reservedBytes = 0;
+  node.overloadBytes = 26;
+  turns.leave(clients[0]);
+  runSecond();
+  expect([woken, turns.mayRead(clients[1], true, false)]).toEqual([[], false]);
+  memory.reservedBytes = 50;
+  node.overloadBytes = 0;
+  turns.tick();
+  expect(woken).toHaveLength(1);
+  expect(woken[0]).toBe(clients[1]);
 });
 
 test("only a client that stops sending loses its sole turn", () => {

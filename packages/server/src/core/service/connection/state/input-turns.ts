@@ -28,18 +28,21 @@ interface InputMemory {
  * Lets clients send their long commands one after another while the input memory is in demand. The sockets of the others
  * are not read meanwhile. If all sent at once, their partial commands would fill the memory, and most would be refused.
  *
- * A turn is for one command, and lasts while that waits to start. Some client always has a turn, so partial commands
- * never wait for each other in a cycle. A slow sender delays the others by a second.
+ * A turn is for one command, and lasts while that waits to start. No turn begins while the commands that have started
+ * pile up before their leaders. Otherwise some client has a turn, so partial commands never wait for each other in a
+ * cycle. A slow sender delays the others by a second.
  */
 export class InputTurns<Client extends Sender> {
   readonly #memory: InputMemory;
+  readonly #node: { readonly overloadBytes?: number };
   readonly #wake: (client: Client) => void;
   readonly #turns: Map<Client, Turn> = new Map();
-  /** In the order of their arrival. It is empty if `#turns` is. */
+  /** In the order of their arrival. */
   readonly #waiting: Set<Client> = new Set();
   #ticks = 0;
 
-  constructor(memory: InputMemory, wake: (client: Client) => void) {
+  constructor(memory: InputMemory, node: { readonly overloadBytes?: number }, wake: (client: Client) => void) {
+    this.#node = node;
     this.#memory = memory;
     this.#wake = wake;
   }
@@ -53,7 +56,7 @@ export class InputTurns<Client extends Sender> {
    * `isHeld` that the client's commands wait for the node.
    */
   mayRead(client: Client, isSending: boolean, isHeld: boolean): boolean {
-    if (!isSending && this.#turns.size === 0) return true;
+    if (!isSending && this.#turns.size === 0 && this.#waiting.size === 0) return true;
     const turn = this.#turns.get(client);
     if (turn !== undefined) {
       const sent = client.commands - turn.commands;
@@ -64,8 +67,8 @@ export class InputTurns<Client extends Sender> {
       this.#waiting.delete(client);
       return true;
     }
-    if (this.#turns.size === 0) this.#begin(client);
-    else this.#waiting.add(client);
+    this.#waiting.add(client);
+    if (this.#turns.size === 0) this.#admitNext(client);
     return this.#turns.has(client);
   }
 
@@ -77,6 +80,7 @@ export class InputTurns<Client extends Sender> {
   tick(): undefined {
     if (this.#waiting.size === 0) return;
     if (this.#hasRoom) for (const client of this.#waiting) this.#wake(client);
+    else if (this.#turns.size === 0) this.#admitNext();
     this.#ticks += 1;
     if (this.#ticks < PROGRESS_TICKS) return;
     this.#ticks = 0;
@@ -89,19 +93,20 @@ export class InputTurns<Client extends Sender> {
   }
 
   get #hasRoom(): boolean {
-    return this.#memory.reservedBytes <= this.#memory.bytesMax * FREE_FRACTION;
+    return this.#memory.reservedBytes <= this.#memory.bytesMax * FREE_FRACTION && !this.#isOverloaded;
   }
 
-  #begin(client: Client): void {
-    this.#turns.set(client, { commands: client.commands, inputBytes: client.inputBytes });
-    this.#ticks = 0;
+  get #isOverloaded(): boolean {
+    return (this.#node.overloadBytes ?? 0) > this.#memory.bytesMax * FREE_FRACTION;
   }
 
-  #admitNext(): void {
+  /** `asking` need not be woken. */
+  #admitNext(asking?: Client): void {
     const [next] = this.#waiting;
-    if (next === undefined) return;
+    if (next === undefined || this.#isOverloaded) return;
     this.#waiting.delete(next);
-    this.#begin(next);
-    this.#wake(next);
+    this.#turns.set(next, { commands: next.commands, inputBytes: next.inputBytes });
+    this.#ticks = 0;
+    if (next !== asking) this.#wake(next);
   }
 }

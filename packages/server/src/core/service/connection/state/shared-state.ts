@@ -117,7 +117,7 @@ export class SharedState {
     this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
-    this.inputTurns = new InputTurns(this.input, (client) => {
+    this.inputTurns = new InputTurns(this.input, node, (client) => {
       client.wake();
       node.requestIteration();
     });
