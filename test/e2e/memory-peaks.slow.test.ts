@@ -1,7 +1,7 @@
 /** Loads that make garbage quickly stay within the smallest budget. */
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
-import { startCappedCluster } from "../harness/capped-cluster.ts";
+import { CAP_MIB, startCappedCluster } from "../harness/capped-cluster.ts";
 import { startOfReply, upTo } from "../harness/long-commands.ts";
 
 const MIB = 1024 * 1024;
@@ -26,4 +26,18 @@ test("a bulk load, the largest XREADGROUP and 40 concurrent SETs of 6 MiB all su
   const replies = await Promise.all(upTo(40).map((at) => startOfReply(ports.directly, ["set", `large:${at}`, value])));
   expect(replies.filter((reply) => !reply.startsWith("+OK"))).toEqual([]);
   await expectWithinBudget("40 SETs");
+}, 240_000);
+
+test("a write that the budget cannot hold is refused without effect", async () => {
+  const { ports, callAll, expectWithinBudget } = await startCappedCluster(1);
+  const job = randomBytes(2 * MIB);
+  for (const _ of upTo(125)) await callAll([["rpush", "jobs", job]]);
+  await callAll([["setbit", "sparse", "4000000000", "1"]]);
+  for (const [route, port] of Object.entries(ports)) {
+    expect(await startOfReply(port, ["lpop", "jobs", "125"])).toMatch(/^-ERR SHERD_VALUES_TOO_LARGE.*memoryMib/);
+    expect(await startOfReply(port, ["lpop", "jobs", "10"])).toMatch(/^\*10\r/);
+    expect(await startOfReply(port, ["bitop", "not", "dense", "sparse"])).toMatch(/^-ERR SHERD_VALUES_TOO_LARGE/);
+    await expectWithinBudget(`the refusals ${route}`, CAP_MIB);
+  }
+  expect(await callAll([["llen", "jobs"]])).toEqual([105]);
 }, 240_000);

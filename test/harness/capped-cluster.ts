@@ -9,7 +9,7 @@ import { startTestProxy } from "./proxy.ts";
 
 const BUDGET_MIB = 384;
 /** A container of this size gets that budget by default. Its limit also covers the page cache. */
-const CAP_MIB = 512;
+export const CAP_MIB = 512;
 
 /**
  * Creates a memory cgroup below this process's own, so that every outer limit still applies, and returns a command that
@@ -41,8 +41,8 @@ export interface CappedCluster {
   readonly ports: { readonly directly: number; readonly "through the proxy": number };
   /** Sends a pipeline, and expects no error. */
   readonly callAll: (commands: readonly Line[]) => Promise<unknown[]>;
-  /** Waits for a write, and then checks that each node has lived within its budget since the last call. */
-  readonly expectWithinBudget: (what: string) => Promise<void>;
+  /** Waits for a write, and then checks that each node has lived within its budget, or `mibMax`, since the last call. */
+  readonly expectWithinBudget: (what: string, mibMax?: number) => Promise<void>;
 }
 
 export async function startCappedCluster(nodes: number): Promise<CappedCluster> {
@@ -64,7 +64,7 @@ export async function startCappedCluster(nodes: number): Promise<CappedCluster> 
     expect(replies.find((reply) => reply instanceof RespError)).toBeUndefined();
     return replies;
   };
-  const expectWithinBudget = async (what: string): Promise<void> => {
+  const expectWithinBudget = async (what: string, mibMax = BUDGET_MIB): Promise<void> => {
     await callAll([["set", "after", "1"]]);
     const peaks = cluster.names.map((name) => {
       expect(cluster.isRunning(name), `${name} runs after ${what}`).toBe(true);
@@ -74,7 +74,7 @@ export async function startCappedCluster(nodes: number): Promise<CappedCluster> 
       return peakMib;
     });
     console.log(`${peaks.join("/")} MiB: ${what}`);
-    expect.soft(Math.max(...peaks), what).toBeLessThanOrEqual(BUDGET_MIB);
+    expect.soft(Math.max(...peaks), what).toBeLessThanOrEqual(mibMax);
   };
   return { ports: { directly: respPort, "through the proxy": proxy.port }, callAll, expectWithinBudget };
 }

@@ -367,7 +367,14 @@ function drawTinyLimits(
   isFaultFree: boolean,
 ): Pick<
   Sizes,
-  "sessions" | "escalatedPipelinesMax" | "command" | "paging" | "clockCheckBytes" | "snapshotReadRowsMax" | "admission"
+  | "sessions"
+  | "escalatedPipelinesMax"
+  | "command"
+  | "memoryShares"
+  | "paging"
+  | "clockCheckBytes"
+  | "snapshotReadRowsMax"
+  | "admission"
 > {
   return {
     sessions: {
@@ -402,7 +409,8 @@ function drawTinyLimits(
       cooldownMsMax: 100,
     },
     // These limits still admit the commands that the models check.
-    command: { rowsMax: 16, valuesBytesMax: 24 * KIB, workBytesMax: 40 * KIB },
+    command: { rowsMax: 16, valuesBytesMax: 32 * KIB, workBytesMax: 40 * KIB },
+    memoryShares: [48, 56],
     paging: { ...PAGING, editedRowBytesMax: 8, stepElements: 1 },
     clockCheckBytes: random.below(2) * 20 * KIB,
   };

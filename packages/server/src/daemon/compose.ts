@@ -14,6 +14,7 @@ import { replyLimitsFor } from "../core/execution/admission/index.ts";
 import { commandByOpcode } from "../core/execution/commands/index.ts";
 import { indexLimitsFor } from "../core/execution/indexing/index.ts";
 import { LuaRuntimes } from "../core/execution/scripting/index.ts";
+import { memoryShareOf } from "../core/execution/state-machine/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
 import { type ClusterMap, type NodeInfo, OUTDATED, SavedMap } from "../core/replication/cluster/index.ts";
@@ -299,7 +300,7 @@ async function openNodeOn(
         levels: config.levels,
         map: parts.map,
         commandOf: commandByOpcode,
-        shardLimits: { replies: replyLimitsFor(config.budget) },
+        shardLimits: { replies: replyLimitsFor(config.budget), memoryShare: memoryShareOf(config.budget) },
         indexLimits: indexLimitsFor(config.budget),
         batchBytesMax: config.budget.inputBytes + config.budget.outputBytes,
         readModule,

@@ -287,8 +287,9 @@ export class Boot {
   }
 
   #shardLimits(): ShardLimits {
-    const { sizes } = this.#options;
+    const { sizes, self } = this.#options;
     return {
+      memoryShare: sizes.memoryShares?.[Number(self.name.slice(1)) - 1],
       sessions: sizes.sessions,
       clientSessions: sizes.clientSessions,
       replyRoom: sizes.replyRoom,

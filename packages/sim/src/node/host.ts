@@ -50,6 +50,8 @@ export interface Sizes extends Pick<ShardLimits, "sessions" | "clientSessions" |
   readonly emptyShardMs?: number | undefined;
   readonly skipsFetchesEagerly?: boolean;
   readonly command?: CommandLimits;
+  /** The memory shares of the nodes n1, n2 and so on, which stand for different budgets. */
+  readonly memoryShares?: readonly number[];
   readonly paging?: Paging;
   readonly replies?: LargeReplyLimits;
   /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */

@@ -207,6 +207,10 @@ export class ReplicaHost implements HostingNode {
     return this.#deps.dataSize;
   }
 
+  get memoryShare(): number | undefined {
+    return this.#options.shardLimits?.memoryShare;
+  }
+
   get queuedEntryBytesMax(): number {
     return (
       (QUEUED_ENTRIES_SHARE * this.log.room.usualBytes) / Math.max(this.#deps.replicas.size, this.#replicasAtStart)

@@ -42,6 +42,7 @@ const command = fc.record({
   pipelineId: fc.oneof(fc.constant(NO_PIPELINE), fc.integer({ min: 1, max: PIPELINE_ID_MAX })),
   isDiskFull: fc.boolean(),
   isOverCeiling: fc.boolean(),
+  memoryShare: fc.nat(63),
 });
 
 test("commands are decoded in the order in which they were encoded", () => {
@@ -57,6 +58,7 @@ test("commands are decoded in the order in which they were encoded", () => {
           one.pipelineId,
           one.isDiskFull,
           one.isOverCeiling,
+          one.memoryShare,
         );
       const back = decode(encoder.finish(timeMs));
       expect(encoder.count).toBe(0);
@@ -72,6 +74,7 @@ test("commands are decoded in the order in which they were encoded", () => {
           pipelineId: one.pipelineId,
           isDiskFull: one.isDiskFull,
           isOverCeiling: one.isOverCeiling,
+          memoryShare: one.memoryShare,
           args: one.args.map((arg) => [...arg]),
         })),
       );

@@ -24,6 +24,7 @@ import {
   u32At,
   withDatabaseNumber,
 } from "../../base/index.ts";
+import { WHOLE_SHARE } from "./limits/memory-share.ts";
 
 const VERSION = 1;
 const HEADER_BYTES = 11;
@@ -45,7 +46,10 @@ const HAS_PIPELINE_ID = 0x2000_0000;
 const IS_DISK_FULL = 0x1000_0000;
 /** This bit is `DecodedCommand.isOverCeiling`. It needs the rule `limitsDataSize`. */
 const IS_OVER_CEILING = 0x0800_0000;
-const SESSION_FLAGS = HAS_PIPELINE_ID | IS_DISK_FULL | IS_OVER_CEILING;
+/** These six bits are `DecodedCommand.memoryShare`. They need the rule `logsMemoryShare`. */
+const MEMORY_SHARE = 0x07e0_0000;
+const MEMORY_SHARE_SHIFT = 21;
+const SESSION_FLAGS = HAS_PIPELINE_ID | IS_DISK_FULL | IS_OVER_CEILING | MEMORY_SHARE;
 
 /** The low 14 bits of a `Slot` are the hash slot. The next bit says that the command has keys in several slots. */
 const SLOT_BITS = 0x7fff;
@@ -107,7 +111,7 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
  */
 export function decodeSequence(
   input: ByteReader,
-  sessionHeader: Omit<DecodedCommand, "opcode" | "slot" | "pipelineId" | "isDiskFull" | "isOverCeiling" | "args">,
+  sessionHeader: Pick<DecodedCommand, "session" | "sequence" | "ackedBelow" | "isFromClient">,
 ): void {
   sessionHeader.sequence = input.u64();
   const low = input.u32();
@@ -169,6 +173,7 @@ export class EntryEncoder {
     pipelineId: number = NO_PIPELINE,
     isDiskFull = false,
     isOverCeiling = false,
+    memoryShare: number = WHOLE_SHARE,
   ): void {
     const out = this.#out;
     const session = sessionHeader === undefined ? NO_SESSION : sessionHeader.session;
@@ -177,7 +182,8 @@ export class EntryEncoder {
     const flags =
       (pipelineId === NO_PIPELINE ? 0 : HAS_PIPELINE_ID) |
       (isDiskFull ? IS_DISK_FULL : 0) |
-      (isOverCeiling ? IS_OVER_CEILING : 0);
+      (isOverCeiling ? IS_OVER_CEILING : 0) |
+      (memoryShare << MEMORY_SHARE_SHIFT);
     if (flags === 0) out.u64(session);
     else {
       out.u32(session >>> 0);
@@ -226,6 +232,8 @@ export interface DecodedCommand {
   isDiskFull: boolean;
   /** See `CommandContext.isOverCeiling`. */
   isOverCeiling: boolean;
+  /** The part of the limits on memory that the leader's budget holds (see `memoryShareOf`). */
+  memoryShare: number;
   args: Uint8Array[];
 }
 
@@ -253,6 +261,7 @@ export class EntryDecoder {
     pipelineId: NO_PIPELINE,
     isDiskFull: false,
     isOverCeiling: false,
+    memoryShare: WHOLE_SHARE,
     args: [],
   };
 
@@ -335,6 +344,7 @@ export class EntryDecoder {
     const hasPipelineId = (high & HAS_PIPELINE_ID) !== 0;
     command.isDiskFull = (high & IS_DISK_FULL) !== 0;
     command.isOverCeiling = (high & IS_OVER_CEILING) !== 0;
+    command.memoryShare = (high & MEMORY_SHARE) >>> MEMORY_SHARE_SHIFT;
     const upper = high - (high & SESSION_FLAGS);
     command.session = upper === 0 ? low : upper * 2 ** 32 + low;
     if (!Number.isSafeInteger(command.session)) throw new ShortInput("The session id is too large.");

@@ -14,6 +14,7 @@ import { SizeMeter } from "./keyspace/size-meter.ts";
 import { LevelState } from "./level-state.ts";
 import { COMMAND_LIMITS } from "./limits/command-limits.ts";
 import { CPU_PREFETCH_SHARD_KEYS_MIN } from "./limits/limits.ts";
+import { readLimitsWithShare, WHOLE_SHARE } from "./limits/memory-share.ts";
 import { SlotOwnership } from "./moves/ownership.ts";
 import { KeyNotifier } from "./notifications/key-notifier.ts";
 import { RowContext } from "./rows/row-context.ts";
@@ -65,6 +66,11 @@ export function loadState(
     databases,
     context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),
     limits: limits.command ?? COMMAND_LIMITS,
+    readLimits: readLimitsWithShare(
+      limits.command ?? COMMAND_LIMITS,
+      limits.memoryShare ?? WHOLE_SHARE,
+      limits.replies?.readBytesMax,
+    ),
     ownership,
     participant: new ParticipantState(keyspace, (id) => new LockingBatch(id, databases, (bytes) => env.latin1(bytes))),
     readBytesMax: limits.replies?.readBytesMax ?? Number.POSITIVE_INFINITY,

@@ -29,6 +29,8 @@ export interface ShardLimits {
   /** Defaults to EVICTION_SAMPLE_KEYS. */
   readonly evictionSampleKeys?: number | undefined;
   readonly loadedScriptsMax?: number | undefined;
+  /** See `memoryShareOf`. It applies to the reads and cross-shard requests that this node runs, and to the writes that it logs. */
+  readonly memoryShare?: number | undefined;
   // These decide how entries are applied, so they must be the same on all replicas and can never change.
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;

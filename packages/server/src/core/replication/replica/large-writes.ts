@@ -32,6 +32,7 @@ const TOO_LARGE = err(`the command is longer than the ${ASSEMBLED_BYTES_MAX} byt
 
 interface LargeWrite extends PendingRequest {
   readonly bytes: number;
+  readonly memoryShare: number;
 }
 
 /** The progress of a write. Its parts count only in the term in which they were proposed. */
@@ -73,12 +74,12 @@ export class LargeWrites {
     return this.#waiting.length > 0 && this.inFlight < PARTS_IN_FLIGHT_MAX;
   }
 
-  add(write: PendingRequest): void {
+  add(write: PendingRequest, memoryShare: number): void {
     const bytes = assembledBytesOf(write.args);
     if (bytes > ASSEMBLED_BYTES_MAX) return rejectUnproposed(write.request, TOO_LARGE);
     const waitingBytes = this.#waiting.reduce((sum, other) => sum + other.bytes, bytes);
     if (waitingBytes > WAITING_BYTES_MAX) return rejectUnproposed(write.request, TOO_MANY);
-    this.#waiting.push({ ...write, bytes });
+    this.#waiting.push({ ...write, bytes, memoryShare });
   }
 
   /** Returns the next proposal. `canPropose` must be true. */
@@ -110,6 +111,9 @@ export class LargeWrites {
       sessionHeaderAt(firstLevelOf("hasLargeRequests"), request.sessionHeader),
       [splitter.id],
       request.pipelineId,
+      false,
+      false,
+      write.memoryShare,
     );
     const arrivedMs = nowMs + this.#limits.extraMs;
     return new Proposal(encoder.finish(logTimeMs), [request], { ...totals, cost: ENTRY_COST_MAX, arrivedMs }, write);

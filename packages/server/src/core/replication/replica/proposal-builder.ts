@@ -213,6 +213,7 @@ export class ProposalBuilder {
     level: Level,
     isDiskFull: boolean,
     isOverCeiling: boolean,
+    memoryShare: number,
   ): void {
     const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(clocks.timeMs());
@@ -228,6 +229,7 @@ export class ProposalBuilder {
       pipelineId,
       isDiskFull && rulesAt(level).runsScriptsOnFullDisk,
       isOverCeiling && rulesAt(level).limitsDataSize,
+      memoryShare,
     );
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);

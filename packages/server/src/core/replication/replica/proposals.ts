@@ -11,6 +11,7 @@ import {
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, estimatedCostOf, INDETERMINATE, noEffectError } from "../../execution/commands/index.ts";
+import { WHOLE_SHARE } from "../../execution/state-machine/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { LargeWrites } from "./large-writes.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
@@ -93,10 +94,12 @@ export class Proposals {
     level: Level,
     isDiskFull: boolean,
     isOverCeiling: boolean,
+    nodeShare: number = WHOLE_SHARE,
   ): void {
+    const memoryShare = rulesAt(level).logsMemoryShare ? nodeShare : WHOLE_SHARE;
     if (rulesAt(level).hasLargeRequests && isLargeRequest(args, this.#largeLimits)) {
-      this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });
-    } else this.#builder.add(request, args, clocks, level, isDiskFull, isOverCeiling);
+      this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() }, memoryShare);
+    } else this.#builder.add(request, args, clocks, level, isDiskFull, isOverCeiling, memoryShare);
   }
 
   // --- Writes that have not been proposed

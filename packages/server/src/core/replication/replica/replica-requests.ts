@@ -123,7 +123,8 @@ export class ReplicaRequests {
     this.applyRate.countWrite(request.sender);
     const { level } = this.#replica.stateMachine;
     const isOverCeiling = this.#node.dataSize?.isFull === true;
-    this.proposals.add(request, args, this.#clocks, level, this.#node.isDiskNearlyFull(), isOverCeiling);
+    const isDiskFull = this.#node.isDiskNearlyFull();
+    this.proposals.add(request, args, this.#clocks, level, isDiskFull, isOverCeiling, this.#node.memoryShare);
   }
 
   submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {

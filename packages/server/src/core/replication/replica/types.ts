@@ -142,6 +142,8 @@ export interface NodeServices {
   isDiskNearlyFull(): boolean;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
+  /** See `ShardLimits.memoryShare`. */
+  readonly memoryShare?: number | undefined;
   /** Whether the cluster's settings ask for read leases in this group. */
   wantsLeases(group: GroupId): boolean;
   /**

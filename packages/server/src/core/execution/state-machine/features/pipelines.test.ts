@@ -17,6 +17,7 @@ function apply(pipelines: PipelineOrderFeature, pipelineId: number, reply: Reply
     pipelineId,
     isDiskFull: false,
     isOverCeiling: false,
+    memoryShare: 0,
     args: [],
   };
   const refusal = pipelines.before(command);

@@ -20,6 +20,7 @@ import {
 import { type DecodedCommand, NO_SESSION, type SessionHeader } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import type { LevelState } from "../level-state.ts";
+import { WHOLE_SHARE } from "../limits/memory-share.ts";
 import { isElsewhere } from "../moves/is-elsewhere.ts";
 import { isClientCommand } from "../opcodes.ts";
 import {
@@ -136,7 +137,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   before(command: DecodedCommand): Reply | undefined {
     this.replyBytesMax = undefined;
     if (command.session === NO_SESSION) return undefined;
-    const reply = this.#check(command, command.slot, this.#isClientSession(command));
+    const reply = this.#check(command, command.slot, this.#isClientSession(command), command.memoryShare);
     if (reply?.type !== "error" || reply.kind !== SESSION_ERROR.unknown || !command.isFromClient) return reply;
     // The client may have opened the session at the slot's new owner, through a node with a newer map.
     return isClientCommand(command.opcode) && this.#isLeftToOwner(command.slot) ? NEEDS_COORDINATOR : reply;
@@ -157,7 +158,12 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
   }
 
   /** Returns the reply of a write that must not run. For any other write, it sets `replyBytesMax`. */
-  #check(sessionHeader: SessionHeader, slot: Slot, isClientSession: boolean): Reply | undefined {
+  #check(
+    sessionHeader: SessionHeader,
+    slot: Slot,
+    isClientSession: boolean,
+    share: number = WHOLE_SHARE,
+  ): Reply | undefined {
     const session = this.#storedIdOf(sessionHeader, isClientSession);
     const usedBefore = this.#room.usedBytes;
     const reply = this.#checkInSession(session, sessionHeader, slot, isClientSession);
@@ -165,7 +171,7 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
     const { nowMs } = this.#state.context;
     this.replyBytesMax = isClientSession
       ? this.#room.limitForClient(session, sessionHeader.sequence, usedBefore, nowMs)
-      : this.#room.limitForNode(this.#largeBytes, nowMs);
+      : this.#room.limitForNode(this.#largeBytes, nowMs, share);
     return undefined;
   }
 

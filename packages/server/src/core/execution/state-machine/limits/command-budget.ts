@@ -151,6 +151,7 @@ export class CommandBudget {
     if (this.firstError !== undefined) return this.firstError;
     coverageProbe("state machine: command exceeds its limits");
     assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
+    if (this.valuesLeft < 0 && this.limits.valuesError !== undefined) return this.limits.valuesError;
     return limitError(this.shardLevel, this.valuesLeft < 0 ? "values" : "work");
   }
 

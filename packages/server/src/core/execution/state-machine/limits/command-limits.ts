@@ -23,6 +23,8 @@ export interface CommandLimits {
    * pages that it reads and the writes that it buffers.
    */
   readonly valuesBytesMax: number;
+  /** The reply beyond `valuesBytesMax`, if a memory budget has lowered that. */
+  readonly valuesError?: Reply;
   /** The bytes that the command scans or writes, including repeats. */
   readonly workBytesMax: number;
   /** Replaces PAGE_KEYS_MIN, so that the few keys of a simulation fill several pages of SCAN. */

@@ -119,13 +119,13 @@ export class ShardReader implements StateReader {
     isLinearizable: boolean,
   ): Reply | typeof ABORTED {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
-    const { applied, context, limits, scripts, databases, level } = this.#state;
+    const { applied, context, readLimits, scripts, databases, level } = this.#state;
     context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
     // A read is not logged, so it follows the newest rules at any level. WATCH is the exception, because the versions
     // in its reply are later logged with the EXEC.
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
-    context.begin(limits, level.current);
+    context.begin(readLimits, level.current);
     context.isStandbyRead = this.#fence.current?.isStandby === true;
     context.idleTimes = this.#idleTimes;
     context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);

@@ -18,6 +18,7 @@ import type { MessageFeature } from "../features/messages.ts";
 import { Level1Check } from "../level-1/check.ts";
 import { boundedReadLimitsOf } from "../limits/bounded-read.ts";
 import { type CommandLimits, NO_LIMITS } from "../limits/command-limits.ts";
+import { limitsWithShare } from "../limits/memory-share.ts";
 import { mayHaveBytes } from "../rows/borrowed-rows.ts";
 import { NO_ROOM_FOR_REPLY } from "../sessions/reply-room.ts";
 import type { CommandState } from "./command-state.ts";
@@ -56,6 +57,7 @@ export class CommandRunner {
   readonly #state: CommandState;
   readonly #messages: MessageFeature;
   readonly #readLimits: CommandLimits;
+  readonly #limitsByShare: CommandLimits[] = [];
 
   /** A transaction checks for the end of its time slice after every `clockCheckBytes` of work. */
   constructor(state: CommandState, messages: MessageFeature, clockCheckBytes: number) {
@@ -121,7 +123,9 @@ export class CommandRunner {
 
   #begin(spec: CommandSpec, command: DecodedCommand): void {
     const { context, limits, scripts } = this.#state;
-    context.begin(isLoggedRead(spec) && rulesAt(context.level).logsAnyRead ? this.#readLimits : limits);
+    const { memoryShare } = command;
+    if (isLoggedRead(spec) && rulesAt(context.level).logsAnyRead) context.begin(this.#readLimits);
+    else context.begin((this.#limitsByShare[memoryShare] ??= limitsWithShare(limits, memoryShare)));
     // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
     context.isDiskFull = command.isDiskFull;

@@ -9,6 +9,7 @@ import type { Databases } from "../keyspace/databases.ts";
 import type { KeyspaceStatistics } from "../keyspace/keyspace-statistics.ts";
 import type { SizeMeter } from "../keyspace/size-meter.ts";
 import type { LevelState } from "../level-state.ts";
+import type { CommandLimits } from "../limits/command-limits.ts";
 
 /** All of a shard's in-memory state that running a command needs. Simple features need only `ShardState`. */
 export interface CommandState extends ShardState {
@@ -24,6 +25,8 @@ export interface CommandState extends ShardState {
   readonly statistics: KeyspaceStatistics;
   readonly size: SizeMeter;
   readonly prefetcher: Prefetcher;
+  /** The limits of a read outside the log, which follow this node's budget. */
+  readonly readLimits: CommandLimits;
   /** The largest reply that this node builds for a read. */
   readonly readBytesMax: number;
   /** See `LookAhead.run`. */

@@ -1,5 +1,6 @@
 import { coverageProbe, KIB, MIB } from "../../../base/index.ts";
 import { type ErrorReply, errorReply } from "../../commands/index.ts";
+import { shareOfBytes } from "../limits/memory-share.ts";
 import type { ClientSessions } from "./client-sessions.ts";
 import type { KeptReplies } from "./kept-replies.ts";
 import { SESSION_ERROR } from "./node-sessions.ts";
@@ -14,7 +15,7 @@ export const NO_ROOM_FOR_REPLY: ErrorReply = errorReply(
 export interface ReplyRoomLimits {
   /** The room is full for clients' sessions when their replies and all kept ones take this much. */
   readonly clientBytes: number;
-  /** It is full for nodes' sessions when the kept replies take this much. Those sessions limit their other replies. */
+  /** It is full for nodes' sessions when the kept replies take this much, or the write's memory share of it. Those sessions limit their other replies. */
   readonly nodeBytes: number;
   /** A reply of this size needs no room. The errors that replace a reply must not be larger. */
   readonly smallBytes: number;
@@ -74,8 +75,9 @@ export class ReplyRoom {
   }
 
   /** `largeBytes` is the size above which a reply is kept outside its session. */
-  limitForNode(largeBytes: number, logTimeMs: number): number | undefined {
-    const { nodeBytes, abandonedMs } = this.#limits;
+  limitForNode(largeBytes: number, logTimeMs: number, memoryShare: number): number | undefined {
+    const { abandonedMs } = this.#limits;
+    const nodeBytes = shareOfBytes(this.#limits.nodeBytes, memoryShare);
     if (this.#kept.bytes >= nodeBytes) this.#kept.expire(logTimeMs, abandonedMs);
     return this.#kept.bytes >= nodeBytes ? largeBytes : undefined;
   }

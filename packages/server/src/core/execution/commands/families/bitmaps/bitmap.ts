@@ -26,6 +26,7 @@ import {
 } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
+import { chargeForMemory, withTemporaryMemory } from "../collections/budget.ts";
 import {
   checksWithLimit,
   isStringOrMissing,
@@ -188,6 +189,8 @@ interface Combination {
   readonly rule?: Rule;
   readonly sourcesMin: 1 | 2;
   readonly costPerByte: number;
+  /** It writes to all bytes of the result, also where no source has stored any. */
+  readonly isDense?: boolean;
   fill(into: Uint8Array, first: Source, others: readonly Source[]): void;
 }
 
@@ -201,6 +204,7 @@ function fold(operation: Operation, into: Uint8Array, first: Source, others: rea
 const folding = (operation: Operation): Combination => ({
   sourcesMin: 1,
   costPerByte: 1,
+  isDense: operation === AND || operation === NOT,
   fill: (into, first, others) => fold(operation, into, first, others),
 });
 
@@ -209,6 +213,7 @@ const withUnion = (operation: Operation): Combination => ({
   rule: "hasBitopSetOperations",
   sourcesMin: 2,
   costPerByte: 1,
+  isDense: operation === AND,
   fill(into, first, others) {
     fold(OR, into, [], others);
     applyExtents(operation, into, first);
@@ -254,6 +259,12 @@ function checkOperation(args: readonly Uint8Array[], rules: Rules): Reply | unde
   return name === "not" && sources !== 1 ? NOT_OF_ONE : undefined;
 }
 
+/** The unwritten ranges of sparse sources cost nothing to read, but the result and its pages need memory for them. */
+function chargeForGaps(context: CommandContext, sources: readonly Source[], length: number): void {
+  const storedBytes = sources.flat().reduce((sum, { bytes }) => sum + bytes.length, 0);
+  withTemporaryMemory(context, () => chargeForMemory(context, Math.ceil(1.5 * Math.max(0, length - storedBytes))));
+}
+
 function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply {
   const combination = combinationOf(args[0] as Uint8Array, rulesAt(context.level));
   if (combination === undefined) return SYNTAX_ERROR;
@@ -280,6 +291,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     context.delete(slot, key);
     return ZERO;
   }
+  if (combination.isDense === true && rulesAt(context.level).logsMemoryShare) chargeForGaps(context, sources, longest);
   const payload = new Uint8Array(longest);
   combination.fill(payload, sources[0] as Source, sources.slice(1));
   putString(context, slot, key, payload, 0);
