@@ -14,41 +14,17 @@ import { importFile } from "../../packages/server/src/transfer/jobs/import.ts";
 import { TtlHolder } from "../../packages/server/src/transfer/replay/held-ttls.ts";
 import { Translator } from "../../packages/server/src/transfer/replay/translator.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { formsOf } from "../harness/command-forms.ts";
 import { ask, contentsOf } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { REDIS_PROGRAMS, startRedis } from "../harness/redis.ts";
 
 type Words = readonly (string | Uint8Array)[];
 
-/** A command with more forms gets a selection that has each of its options. */
-const FORMS_MAX = 16;
 const HOUR_MS = 3_600_000;
 const START_MS = Date.now();
 /** These are not commands on named keys. The other tests of this file and `translator.test.ts` have their options. */
 const OTHERS = /^(flush|swapdb|migrate|sherd\.|ft\.|eval|fcall|function|script|exec)/;
-
-/** Returns the forms of a syntax such as `SET key [NX | XX]`. It consumes the tokens up to a closing bracket. */
-function formsOf(tokens: string[]): string[][] {
-  const alternatives: string[][] = [];
-  let forms: string[][] = [[]];
-  for (let token = tokens.shift(); token !== undefined && !"]>".includes(token); token = tokens.shift()) {
-    if (token === "|") alternatives.push(...forms.splice(0, forms.length, []));
-    else if (token !== "...") {
-      const parts = token === "[" ? [[], ...formsOf(tokens)] : token === "<" ? formsOf(tokens) : [[token]];
-      const isSmall = forms.length * parts.length <= FORMS_MAX;
-      const before = forms;
-      forms = isSmall
-        ? before.flatMap((form) => parts.map((part) => [...form, ...part]))
-        : [
-            ...before.map((form) => [...form, ...(parts[0] as string[])]),
-            ...parts
-              .slice(1)
-              .flatMap((part) => [before[0], before.at(-1)].map((form) => [...(form as string[]), ...part])),
-          ];
-    }
-  }
-  return [...alternatives, ...forms];
-}
 
 const SETUPS: Readonly<Record<string, readonly string[]>> = {
   hash: ["HSET @ a 1 b 2"],
@@ -99,9 +75,7 @@ function trialsOf(isKnown: (name: string) => boolean): Words[][] {
     if (family === "hash") expiring.push(`HPEXPIREAT @ ${START_MS + 20 * HOUR_MS} FIELDS 1 a`);
     const isTimed = /seconds/.test(syntax);
     const states = isTimed ? [[], setup, expiring, expiring] : syntax.includes(" timeout") ? [setup] : [[], setup];
-    // With a repetition such as `[key ...]`, a count such as `numkeys` would be wrong.
-    const plain = syntax.includes(" num") ? syntax.replaceAll(/ \[[a-z ]+\.\.\.\]/g, "") : syntax;
-    const forms = formsOf(plain.match(/[[\]<>|]|[^\s[\]<>|]+/g) ?? []);
+    const forms = formsOf(syntax);
     const add = (form: readonly string[], state: readonly string[], hours: number): void => {
       const key = `{k}${trials.length}:${form.join("_")}`;
       const lines = state.map((line) => line.split(" ").map((word) => (word === "@" ? key : word)));

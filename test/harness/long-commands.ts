@@ -4,25 +4,26 @@ import { connect } from "node:net";
 import { encodeCommand } from "@sherd/client/protocol";
 import { onTestFinished } from "vitest";
 
-const BATCH = 2_000;
+const BATCH = 250;
 /** In a case, this word stands for the result of `DUMP k`. */
 export const DUMPED = "<dump>";
 
 export type Line = readonly (string | Uint8Array)[];
 
 export const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
-const member = (at: number): string => `member:${at}`.padEnd(24, "x");
 const batches = (count: number, linesOf: (numbers: number[]) => Line[]): (() => Line[])[] =>
   upTo(count / BATCH).map((batch) => () => linesOf(upTo(BATCH).map((at) => batch * BATCH + at)));
 const lines = (...texts: string[]): (() => Line[])[] => [() => texts.map((text) => text.split(" "))];
+export const membersOf = (bytes: number) => (at: number) => `member:${at}`.padEnd(bytes, "x");
+
 interface Family {
   readonly fill: (() => Line[])[];
   readonly cases: readonly string[];
 }
 
-/** The cases read the key `k`. One that names `w` gets a new copy of `k` there. `elements` is a multiple of 16,000. */
+/** The cases read the key `k`. One that names `w` gets a new copy of `k` there. `elements` is a multiple of 2,000. */
 // oxlint-disable-next-line max-lines-per-function -- It is a table.
-export const familiesOf = (elements: number): Record<string, Family> => ({
+export const familiesOf = (elements: number, member = membersOf(24)): Record<string, Family> => ({
   strings: {
     fill: [...upTo(16).map(() => () => [["append", "k", new Uint8Array(4 << 20)]]), ...lines("setbit a 11000 1")],
     cases: [

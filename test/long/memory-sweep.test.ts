@@ -1,22 +1,20 @@
 /**
  * The commands of the table run with large values, replies and arguments, and the nodes stay within the smallest budget.
- * A command may be refused. SHERD_TEST_NODES, SHERD_TEST_ELEMENTS, SHERD_TEST_ARGUMENT_KIB and SHERD_TEST_CLIENTS set the sizes.
+ * A command may be refused, and one on a value beyond the budget must only stay below the cap.
+ * SHERD_TEST_NODES, SHERD_TEST_ELEMENTS, SHERD_TEST_ARGUMENT_KIB and SHERD_TEST_CLIENTS set the sizes.
  */
 import { randomBytes } from "node:crypto";
-import { RespConnection } from "@sherd/client";
-import { expect, onTestFinished, test } from "vitest";
-import { SeededRandom } from "../../packages/server/src/core/base/seeded-random.ts";
-import { commandsByOpcode } from "../../packages/server/src/core/execution/commands/index.ts";
-import { startCappedCluster } from "../harness/capped-cluster.ts";
-import { type Argument, randomCommand, type Syntax, writeCommandsOf } from "../harness/command-table.ts";
-import { DUMPED, familiesOf, startOfReply, upTo } from "../harness/long-commands.ts";
+import { expect, test } from "vitest";
+import { allCommands } from "../../packages/server/src/core/execution/commands/index.ts";
+import { CAP_MIB, startCappedCluster } from "../harness/capped-cluster.ts";
+import { formsOf } from "../harness/command-forms.ts";
+import { DUMPED, familiesOf, membersOf, startOfReply, upTo } from "../harness/long-commands.ts";
 
 const knob = (name: string, fallback: number): number => Number(process.env[`SHERD_TEST_${name}`] ?? fallback);
 const NODES = knob("NODES", 1);
 const ELEMENTS = knob("ELEMENTS", 64_000);
 const ARGUMENT_BYTES = knob("ARGUMENT_KIB", 2_048) * 1024;
 const CLIENTS = knob("CLIENTS", 4);
-const LARGE = "<large>";
 const OPTIONS = { timeout: 900_000 };
 
 // `cold-commands.timed.test.ts` checks that the cases cover every command that the table declares long.
@@ -34,36 +32,47 @@ test.for(Object.entries(familiesOf(ELEMENTS)))("long commands on %s", OPTIONS, a
   }
 });
 
-const has = ({ parts }: Pick<Syntax, "parts">, type: string): boolean =>
-  parts.some((part) => part.type === type || has(part, type));
+/** These values have 250 MiB. A command on them is refused at its limit, and may by then have borrowed from the cap. */
+const OVERSIZED = Object.entries(familiesOf(16_000, membersOf(16 * 1024))).filter(([name]) =>
+  /hashes|sets|lists|streams/.test(name),
+);
 
-/** Returns a command whose first string is large. Its other arguments are plausible, but the command may still fail. */
-function withLargeString(syntax: Syntax, random: SeededRandom): string[] {
-  const valueOf = ({ type }: Argument): string => (type === "string" ? LARGE : type === "key" ? syntax.name : "1");
-  for (;;) {
-    const words = randomCommand(syntax, random, valueOf);
-    if (words.includes(LARGE))
-      return words.map((word, at) => (word === LARGE && at > words.indexOf(LARGE) ? "1" : word));
+test.for(OVERSIZED)("long commands on %s that exceed the budget", OPTIONS, async ([, { fill, cases }]) => {
+  const { ports, callAll, expectWithinBudget } = await startCappedCluster(NODES);
+  let isFilled = false;
+  for (const text of cases.filter((one) => !one.includes(DUMPED))) {
+    const line = text.split(" ").map((word) => (word === "w" ? "k" : word));
+    for (const [route, port] of Object.entries(ports)) {
+      if (!isFilled) for (const batch of [() => [["flushall"]], ...fill]) await callAll(batch());
+      const reply = await startOfReply(port, line);
+      expect.soft(reply, text).not.toMatch(/^-(?!.*memoryMib)/);
+      await expectWithinBudget(`${text.slice(0, 60)}, ${route}: ${reply.slice(0, 27).trim()}`, CAP_MIB);
+      isFilled = reply.startsWith("-") || !text.includes(" w");
+    }
   }
-}
+});
 
-test("every command on keys that takes a string, with a large one from several clients", OPTIONS, async () => {
+/** These placeholders of a syntax stand for any bytes. */
+const ANY_BYTES = /^(value|serialized-value|member|element|field|item|pivot|data|group|consumer|script|message)$/;
+
+test("every command that takes any bytes, with a large argument from several clients", OPTIONS, async () => {
   const { ports, expectWithinBudget } = await startCappedCluster(NODES);
-  const connection = await RespConnection.open({ host: "127.0.0.1", port: ports.directly });
-  onTestFinished(() => connection.destroy());
-  const reads = commandsByOpcode.filter(({ flags }) => flags.includes("readonly")).map(({ name }) => name);
-  // A command without a string has no large argument, and one without keys stores none. MIGRATE connects to other servers.
-  const commands = (await writeCommandsOf(connection, reads)).filter(
-    (syntax) => has(syntax, "key") && has(syntax, "string") && syntax.name !== "migrate",
-  );
-  expect(commands.length).toBeGreaterThan(100);
-  const [random, large] = [new SeededRandom(1), randomBytes(ARGUMENT_BYTES)];
-  for (const syntax of commands) {
-    const line = withLargeString(syntax, random).map((word) => (word === LARGE ? large : word));
+  // This is a valid JSON text too.
+  const large = `"${randomBytes(ARGUMENT_BYTES / 2).toString("hex")}"`;
+  const forms = allCommands
+    .flatMap((spec) => spec.subcommands ?? spec)
+    .filter(({ flags }) => !flags.includes("admin") && !flags.includes("blocking"))
+    .flatMap(({ syntax }) => formsOf(syntax).slice(0, 1))
+    .filter((form) => form.some((word) => ANY_BYTES.test(word)));
+  expect(forms.length).toBeGreaterThan(90);
+  for (const form of forms) {
+    const last = form.findLastIndex((word) => ANY_BYTES.test(word));
+    const small = (word: string): string => ({ key: form[0], path: "$" })[word] ?? (/[a-z]/.test(word) ? "1" : word);
+    const line = form.map((word, at) => (at === last ? large : small(word)));
     for (const [route, port] of Object.entries(ports)) {
       const replies = await Promise.all(upTo(CLIENTS).map(() => startOfReply(port, line)));
-      expect.soft(replies, syntax.name).not.toContain("-closed");
-      await expectWithinBudget(`${syntax.name}, ${route}`);
+      expect.soft(replies, form[0]).not.toContain("-closed");
+      await expectWithinBudget(`${form.join(" ")}, ${route}`);
     }
   }
 });
@@ -72,13 +81,16 @@ test("40 concurrent SETs of 6 MiB stay within the budget on three nodes", OPTION
   const { ports, expectWithinBudget } = await startCappedCluster(3);
   const value = randomBytes(6 * 1024 * 1024);
   for (const [route, port] of Object.entries(ports)) {
+    const startMs = performance.now();
     const replies = await Promise.all(upTo(40).map((at) => startOfReply(port, ["set", `large:${at}`, value])));
     expect
       .soft(
-        replies.filter((reply) => !reply.startsWith("+OK") && (route === "directly" || !reply.includes("memoryMib"))),
+        replies.filter((reply) => !reply.startsWith("+OK")),
         route,
       )
       .toEqual([]);
-    await expectWithinBudget(`40 SETs, ${route}`);
+    await expectWithinBudget(
+      `40 SETs, ${route}: ${replies.filter((reply) => reply.startsWith("+OK")).length} done in ${Math.round(performance.now() - startMs)} ms`,
+    );
   }
 });
