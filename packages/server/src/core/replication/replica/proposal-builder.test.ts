@@ -18,6 +18,7 @@ function add(builder: ProposalBuilder, line: string): void {
     2,
     false,
     false,
+    0,
   );
 }
 
