@@ -367,7 +367,10 @@ const FIRST_LEVELS = {
   refusesRepliesWithoutRoom: 10,
   /** A transaction that writes has a lower limit for its replies, and one that a proxy can split has a much lower one. */
   limitsTransactionReplies: 10,
-  /** A leader logs with each write how much memory its budget allows for it, and BITOP counts that of sparse sources. */
+  /**
+   * A leader logs with each write how much memory its budget allows for it. That includes the sparse sources of BITOP,
+   * and the results of unions, intersections, differences and ZRANGESTORE.
+   */
   logsMemoryShare: 10,
   // Level 10: the whole keyspace
   /** Shards have views of their keys, with which KEYS and DBSIZE see one moment. */

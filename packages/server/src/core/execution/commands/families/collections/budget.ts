@@ -1,7 +1,7 @@
 /** Charges a command for work and memory, and aborts it if that exceeds its limits. */
 
 import { rulesAt, type Steps } from "../../../../base/index.ts";
-import { abortCommand } from "../../../../storage/btree/index.ts";
+import { abortCommand, type ElementList } from "../../../../storage/btree/index.ts";
 import type { CommandContext } from "../../types.ts";
 
 /** The memory and the work of copying an element into an `ElementBatch` and sorting it, apart from its bytes. */
@@ -32,6 +32,18 @@ export function chargeForMemory(context: CommandContext, bytes: number): void {
   context.chargeBuffered?.(bytes);
   chargeOrAbort(context, 0);
 }
+
+/** The result of a sorted set is collected, and then built in the orders of its hashes and of its scores. */
+export const SORTED_SET_COPIES = 3;
+
+/** Charges for a part of a result that is collected from stored elements. Call it within `withTemporaryMemory`. */
+export function chargeForResult(context: CommandContext, bytes: number): void {
+  if (rulesAt(context.level).logsMemoryShare) chargeForMemory(context, bytes);
+}
+
+/** Charges for this many copies of the list's last element, which is part of a result. */
+export const chargeForLast = (context: CommandContext, list: ElementList, copies: number): void =>
+  chargeForResult(context, copies * (list.endOf(list.count - 1) - list.keyAt(list.count - 1)));
 
 /**
  * Runs `work`, and then releases the memory that it was charged for, so that the charges of a transaction's or script's

@@ -9,7 +9,7 @@ import { defineCommands } from "../../machinery/spec/define.ts";
 import { UNORDERED } from "../../machinery/spec/tips.ts";
 import { ALL_KEYS, type CommandContext, type CommandSpec } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
-import { withTemporaryMemory } from "../collections/budget.ts";
+import { chargeForLast, withTemporaryMemory, withTemporaryMemoryInSteps } from "../collections/budget.ts";
 import { openCollection } from "../collections/collection.ts";
 import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { visitAlong, visitUnion } from "../collections/large/merge.ts";
@@ -23,6 +23,7 @@ import { cardOptions } from "../sorted-sets/sorted-set-combine.ts";
 import { inSetOrder } from "./set-order.ts";
 
 type Args = readonly Uint8Array[];
+type Sets = readonly (Tree | undefined)[];
 type Operation = "union" | "inter" | "diff";
 
 /**
@@ -46,16 +47,18 @@ function setsOf(
 }
 
 /** Returns the resulting members in hash order. An intersection stops after `limit` members, unless `limit` is 0. */
-function* combine(
-  context: CommandContext,
-  sets: readonly (Tree | undefined)[],
-  operation: Operation,
-  limit = 0,
-): Steps<ElementList> {
+const combine = (context: CommandContext, sets: Sets, operation: Operation, limit = 0): Steps<ElementList> =>
+  withTemporaryMemoryInSteps(context, collect(context, sets, operation, limit));
+
+function* collect(context: CommandContext, sets: Sets, operation: Operation, limit: number): Steps<ElementList> {
   const found = new ElementList(HASH_BYTES);
+  const add = (tree: Tree): void => {
+    found.addCurrent(tree);
+    chargeForLast(context, found, 1);
+  };
   const trees = sets.filter((set) => set !== undefined);
   if (operation === "union") {
-    yield* visitUnion(context, trees, (indexes) => found.addCurrent(trees[indexes[0] as number] as Tree));
+    yield* visitUnion(context, trees, (indexes) => add(trees[indexes[0] as number] as Tree));
     return found;
   }
   if (operation === "inter" ? trees.length < sets.length : sets[0] === undefined) return found;
@@ -63,7 +66,7 @@ function* combine(
   const [first, ...others] = trees as [Tree, ...Tree[]];
   const isIn = (other: Tree): boolean => other.advanceTo(first);
   yield* visitAlong(context, first, others, () => {
-    if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.addCurrent(first);
+    if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) add(first);
     return found.count !== limit || limit === 0;
   });
   return found;

@@ -11,7 +11,7 @@ import { alwaysInSteps, type StepFields, stepElementsOf } from "../../machinery/
 import { defineCommands } from "../../machinery/spec/define.ts";
 import type { CommandContext, CommandSpec, Reply } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { withTemporaryMemoryInSteps } from "../collections/budget.ts";
+import { chargeForLast, SORTED_SET_COPIES, withTemporaryMemoryInSteps } from "../collections/budget.ts";
 import { Collection } from "../collections/collection.ts";
 import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { visitAlong, visitUnion } from "../collections/large/merge.ts";
@@ -154,6 +154,7 @@ function* union(
       sum = sum === undefined ? score : combined(sum, score, aggregate);
     }
     members.addCurrent(trees[indexes[0] as number] as Tree, scoreKey(sum as number, scoreBuffer));
+    chargeForLast(context, members, SORTED_SET_COPIES);
   });
   return members;
 }
@@ -177,6 +178,7 @@ function* intersect(
     let score = weighted(first.source.score(), first.weight);
     for (const { source, weight } of others) score = combined(score, product(source.score(), weight), aggregate);
     members.addCurrent(tree, scoreKey(score, scoreBuffer));
+    chargeForLast(context, members, SORTED_SET_COPIES);
     return members.count !== limit;
   });
   return members;
@@ -188,8 +190,9 @@ function* subtract(context: CommandContext, [first, ...others]: readonly Source[
   const trees = others.map((other) => other.tree);
   yield* visitAlong(context, tree, trees, () => {
     // The name is read before the score, because the order of page reads can affect the charges.
-    if (!others.some((other) => other.tree.advanceTo(tree)))
-      members.add(tree.key, tree.name, scoreKey(score(), scoreBuffer));
+    if (others.some((other) => other.tree.advanceTo(tree))) return true;
+    members.add(tree.key, tree.name, scoreKey(score(), scoreBuffer));
+    chargeForLast(context, members, SORTED_SET_COPIES);
     return true;
   });
   return members;

@@ -17,6 +17,7 @@ import {
   ZERO,
 } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
+import { chargeForResult, SORTED_SET_COPIES, withTemporaryMemoryInSteps } from "../collections/budget.ts";
 import { largeZrange } from "../collections/large/reads.ts";
 import { largeZremrange } from "../collections/large/remove-range.ts";
 import { storeByScore } from "../collections/large/store.ts";
@@ -215,8 +216,15 @@ function* storeRange(context: CommandContext, slot: Slot, args: Args): Steps<Rep
   const range = rangeOf(args.slice(2), { ...GENERIC, withScores: false });
   const set = SortedSet.find(context, slot, arg(args, 1));
   const found = new ElementBatch(SCORE_KEY_BYTES);
+  const add = ({ key, name }: Cursor): void => {
+    found.add(key, name);
+    chargeForResult(context, SORTED_SET_COPIES * (key.length + name.length));
+  };
   if (set !== undefined)
-    yield* eachInRangeInSteps(context, set.tree, range, () => found.add(set.tree.key, set.tree.name));
+    yield* withTemporaryMemoryInSteps(
+      context,
+      eachInRangeInSteps(context, set.tree, range, () => add(set.tree)),
+    );
   return yield* storeByScore(context, slot, arg(args, 0), found);
 }
 
