@@ -32,22 +32,26 @@ test.for(Object.entries(familiesOf(ELEMENTS)))("long commands on %s", OPTIONS, a
   }
 });
 
-/** These values have 250 MiB. A command on them is refused at its limit, and may by then have borrowed from the cap. */
-const OVERSIZED = Object.entries(familiesOf(16_000, membersOf(16 * 1024))).filter(([name]) =>
-  /hashes|sets|lists|streams/.test(name),
+/** At some of these sizes a command is just within its limit, and at 250 MiB it is refused there. It may borrow from the cap. */
+const NEAR_THE_LIMIT = [15, 30, 55, 250].flatMap((mib) =>
+  Object.entries(familiesOf(4_000, membersOf(Math.floor((mib * 1024 * 1024) / 4_000))))
+    .filter(([name]) => /hashes|sets|lists|streams/.test(name))
+    .map(([name, family]) => [name, mib, family] as const),
 );
 
-test.for(OVERSIZED)("long commands on %s that exceed the budget", OPTIONS, async ([, { fill, cases }]) => {
+test.for(NEAR_THE_LIMIT)("long commands on %s of %i MiB", OPTIONS, async ([, , { fill, cases }]) => {
   const { ports, callAll, expectWithinBudget } = await startCappedCluster(NODES);
+  const cached = randomBytes(30_000);
+  for (const batch of upTo(40)) await callAll(upTo(128).map((at) => ["set", `${batch}:${at}`, cached]));
   let isFilled = false;
   for (const text of cases.filter((one) => !one.includes(DUMPED))) {
     const line = text.split(" ").map((word) => (word === "w" ? "k" : word));
     for (const [route, port] of Object.entries(ports)) {
-      if (!isFilled) for (const batch of [() => [["flushall"]], ...fill]) await callAll(batch());
+      if (!isFilled) for (const batch of [() => [["del", "k", "to", "renamed"]], ...fill]) await callAll(batch());
       const reply = await startOfReply(port, line);
       expect.soft(reply, text).not.toMatch(/^-(?!.*memoryMib)/);
-      await expectWithinBudget(`${text.slice(0, 60)}, ${route}: ${reply.slice(0, 27).trim()}`, CAP_MIB);
-      isFilled = reply.startsWith("-") || !text.includes(" w");
+      await expectWithinBudget(`${text.slice(0, 60)}, ${route}: ${reply.slice(0, 27).split("\r")[0]}`, CAP_MIB);
+      isFilled = reply.startsWith("-") || !/^\S+( \d+| delconsumer)* w\b|streams w/.test(text);
     }
   }
 });
