@@ -1,15 +1,17 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { index, LEVEL_3, latin1Bytes, REQUEST_MS_MAX, type Term, term } from "../../base/index.ts";
+import { firstLevelOf, index, LEVEL_3, latin1Bytes, REQUEST_MS_MAX, type Term, term } from "../../base/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import {
   CommandSplitter,
   decodeAssembledCommand,
   decodeCommandPart,
+  EntryDecoder,
   type InternalRequest,
   type JobServices,
   SESSION_OPEN,
   type SessionHeader,
+  WHOLE_SHARE,
 } from "../../execution/state-machine/index.ts";
 import { Entries, Replica, SLOT } from "../../execution/state-machine/testing/replica.ts";
 import { BOOTSTRAP, EntryKind } from "../../raft/index.ts";
@@ -25,6 +27,8 @@ class Leader {
   readonly proposals = new Proposals(() => 0, undefined, undefined, LIMITS);
   readonly replies: Reply[] = [];
   term: Term = BOOTSTRAP.term;
+  level: number = LEVEL_3;
+  memoryShare: number = WHOLE_SHARE;
   readonly #clocks = { monotonicMs: () => 0, timeMs: () => 1_000 };
 
   submit(
@@ -35,7 +39,15 @@ class Leader {
   ): void {
     const complete = (reply: Reply): void => void this.replies.push(reply);
     const request: Request = { spec, args, slot: SLOT, sessionHeader, redirect: false, allowStale: false, complete };
-    this.proposals.add({ ...request, isRetriedForever }, args, this.#clocks, LEVEL_3, false, false);
+    this.proposals.add(
+      { ...request, isRetriedForever },
+      args,
+      this.#clocks,
+      this.level,
+      false,
+      false,
+      this.memoryShare,
+    );
   }
 
   write(line: string, sessionHeader?: SessionHeader): void {
@@ -244,4 +256,23 @@ test("a write that is given up is rerouted whole or fails without effect, and th
   leader.commit();
   replica.apply(leader.log);
   expect([stagedRows(replica), replica.read("exists key")]).toEqual([0, "0"]);
+});
+
+test.each([
+  ["small", "v"],
+  ["large", VALUE],
+])("a %s write has the leader's memory share, but not at a level that older releases must read", (_, value) => {
+  const loggedShareAt = (level: number): number => {
+    const leader = new Leader();
+    leader.level = level;
+    leader.memoryShare = 5;
+    leader.write(`append key ${value}`);
+    leader.commit();
+    const decoder = new EntryDecoder();
+    decoder.open(leader.log.all.at(-1)!.data, "the last entry");
+    expect(decoder.next()).toBe(true);
+    return decoder.command.memoryShare;
+  };
+  const level = firstLevelOf("logsMemoryShare");
+  expect([loggedShareAt(level - 1), loggedShareAt(level)]).toEqual([WHOLE_SHARE, 5]);
 });

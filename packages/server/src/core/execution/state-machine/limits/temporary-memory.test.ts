@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_2, LEVEL_3 } from "../../../base/index.ts";
+import { firstLevelOf, LEVEL_2, LEVEL_3 } from "../../../base/index.ts";
 import { Entries, Replica } from "../testing/replica.ts";
 import { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
 
@@ -35,6 +35,26 @@ test.each([
   expect(replyAt(LEVEL_3, setup, line, { valuesBytesMax: kib * KIB })).toMatch(/SHERD_VALUES_TOO_LARGE/);
   expect(replyAt(LEVEL_3, setup, line, {})).toBe(reply);
   expect(replyAt(LEVEL_2, setup, line, {})).toBe(reply);
+});
+
+const members = Array.from({ length: 10 }, (_, at) => String(at).padEnd(10 * KIB, "m"));
+const sets = [`sadd s ${members.join(" ")}`, `zadd z 1 ${members.join(" 1 ")}`, "setbit sparse 8000000 1"];
+
+test.each([
+  ["sunionstore to s", 150, "10"],
+  ["sinterstore to s", 150, "10"],
+  ["sdiffstore to s", 150, "10"],
+  ["zunionstore to 1 z", 350, "10"],
+  ["zinterstore to 1 z", 350, "10"],
+  ["zdiffstore to 1 z", 350, "10"],
+  ["zrangestore to z 0 -1", 350, "10"],
+  ["bitop not to sparse", 1_200, "1000001"],
+  ["bitop and to sparse", 1_200, "1000001"],
+])("the result of %s counts toward the memory limit only at levels with memory shares", (line, kib, reply) => {
+  const level = firstLevelOf("logsMemoryShare");
+  expect(replyAt(level - 1, sets, line, { valuesBytesMax: kib * KIB })).toBe(reply);
+  expect(replyAt(level, sets, line, { valuesBytesMax: kib * KIB })).toMatch(/SHERD_VALUES_TOO_LARGE/);
+  expect(replyAt(level, sets, line, { valuesBytesMax: 2 * kib * KIB })).toBe(reply);
 });
 
 test("the copies of a transaction's commands do not add up", () => {

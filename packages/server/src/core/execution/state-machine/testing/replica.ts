@@ -55,9 +55,9 @@ export class Entries {
   }
 
   /** Adds a write in a session. The line `open` opens a node's session, and `open BASE` that of a client. */
-  addNumbered(header: SessionHeader, line: string): Entry {
+  addNumbered(header: SessionHeader, line: string, memoryShare?: number): Entry {
     const [opcode, args] = parse(line);
-    return this.#add((encoder) => encoder.add(opcode, SLOT, header, args));
+    return this.#add((encoder) => encoder.add(opcode, SLOT, header, args, undefined, false, false, memoryShare));
   }
 
   /** Adds one command whose arguments may have any bytes. */
