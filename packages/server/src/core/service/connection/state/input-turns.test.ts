@@ -64,3 +64,11 @@ test("only a client that stops sending loses its sole turn", () => {
   runSecond();
   expect(reading()).toEqual([true, true, false]);
 });
+
+test("a client that has stopped sending delays the others only once", () => {
+  const { turns, clients, runSecond } = setup();
+  runSecond();
+  turns.leave(clients[1]);
+  turns.leave(clients[2]);
+  expect(turns.mayRead(newClient(), true, false)).toBe(true);
+});

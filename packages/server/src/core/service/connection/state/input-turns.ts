@@ -2,7 +2,7 @@ import { KIB, TICK_MS } from "../../../base/index.ts";
 
 /** Clients need turns above this part of the input memory. A buffer can double before its client is asked to wait. */
 const FREE_FRACTION = 1 / 4;
-/** If the clients that have turns send less than this in a second, one more client gets a turn. */
+/** A client that sends less than this in a second of its turn is slow. */
 const PROGRESS_BYTES_MIN: number = 256 * KIB;
 const PROGRESS_TICKS: number = 1_000 / TICK_MS;
 
@@ -17,6 +17,8 @@ interface Turn {
   /** The client's commands when the turn began, and its bytes at the last check of its progress. */
   readonly commands: number;
   inputBytes: number;
+  /** The client may go on sending, but nobody waits for it. */
+  isSlow: boolean;
 }
 
 interface InputMemory {
@@ -30,7 +32,7 @@ interface InputMemory {
  *
  * A turn is for one command, and lasts while that waits to start. No turn begins while the commands that have started
  * pile up before their leaders. Otherwise some client has a turn, so partial commands never wait for each other in a
- * cycle. A slow sender delays the others by a second.
+ * cycle. A slow sender delays the others once, by a second.
  */
 export class InputTurns<Client extends Sender> {
   readonly #memory: InputMemory;
@@ -68,7 +70,7 @@ export class InputTurns<Client extends Sender> {
       return true;
     }
     this.#waiting.add(client);
-    if (this.#turns.size === 0) this.#admitNext(client);
+    this.#admitNext(client);
     return this.#turns.has(client);
   }
 
@@ -80,16 +82,15 @@ export class InputTurns<Client extends Sender> {
   tick(): undefined {
     if (this.#waiting.size === 0) return;
     if (this.#hasRoom) for (const client of this.#waiting) this.#wake(client);
-    else if (this.#turns.size === 0) this.#admitNext();
+    else this.#admitNext();
     this.#ticks += 1;
     if (this.#ticks < PROGRESS_TICKS) return;
     this.#ticks = 0;
-    let isMoving = false;
     for (const [client, turn] of this.#turns) {
-      isMoving ||= client.waitsForNode || client.inputBytes - turn.inputBytes >= PROGRESS_BYTES_MIN;
+      turn.isSlow = !client.waitsForNode && client.inputBytes - turn.inputBytes < PROGRESS_BYTES_MIN;
       turn.inputBytes = client.inputBytes;
     }
-    if (!isMoving) this.#admitNext();
+    this.#admitNext();
   }
 
   get #hasRoom(): boolean {
@@ -104,8 +105,9 @@ export class InputTurns<Client extends Sender> {
   #admitNext(asking?: Client): void {
     const [next] = this.#waiting;
     if (next === undefined || this.#isOverloaded) return;
+    for (const { isSlow } of this.#turns.values()) if (!isSlow) return;
     this.#waiting.delete(next);
-    this.#turns.set(next, { commands: next.commands, inputBytes: next.inputBytes });
+    this.#turns.set(next, { commands: next.commands, inputBytes: next.inputBytes, isSlow: false });
     this.#ticks = 0;
     if (next !== asking) this.#wake(next);
   }
