@@ -33,11 +33,17 @@ test("a write that the budget cannot hold is refused without effect", async () =
   const job = randomBytes(2 * MIB);
   for (const _ of upTo(125)) await callAll([["rpush", "jobs", job]]);
   await callAll([["setbit", "sparse", "4000000000", "1"]]);
+  await callAll([["set", "page", job]]);
   for (const at of upTo(25)) await callAll([["zadd", "ranks", "1", job.subarray(at)]]);
   for (const [route, port] of Object.entries(ports)) {
     expect(await startOfReply(port, ["lpop", "jobs", "125"])).toMatch(/^-ERR SHERD_VALUES_TOO_LARGE.*memoryMib/);
     expect(await startOfReply(port, ["lpop", "jobs", "10"])).toMatch(/^\*10\r/);
-    for (const text of ["bitop not to sparse", "zrangestore to ranks 0 -1", "zunionstore to 1 ranks"])
+    for (const text of [
+      "bitop not to sparse",
+      `bitop and to sparse${" page".repeat(300)}`,
+      "zrangestore to ranks 0 -1",
+      "zunionstore to 1 ranks",
+    ])
       expect(await startOfReply(port, text.split(" ")), text).toMatch(/^-ERR SHERD_VALUES_TOO_LARGE/);
     await expectWithinBudget(`the refusals ${route}`, CAP_MIB);
   }

@@ -10,7 +10,7 @@ import {
 } from "../base/index.ts";
 import { AdmissionControl, ReplyMemory, WriteBudgets } from "../execution/admission/index.ts";
 import { type CommandSpec, type ErrorReply } from "../execution/commands/index.ts";
-import { COMMAND_LIMITS, limitsWithShare, WHOLE_SHARE } from "../execution/state-machine/index.ts";
+import { COMMAND_LIMITS, readLimitsWithShare, WHOLE_SHARE } from "../execution/state-machine/index.ts";
 import { membersOf } from "../replication/cluster/index.ts";
 import { ReplicaComparison } from "../replication/comparison/index.ts";
 import { Coordinator, CoordinatorSaturation } from "../replication/coordinator/index.ts";
@@ -235,9 +235,10 @@ const hostPartsOf = (host: () => ReplicaHost) => ({
 });
 
 const coordinatorOptionsOf = (options: NodeOptions) => ({
-  commandLimits: limitsWithShare(
+  commandLimits: readLimitsWithShare(
     options.shardLimits?.command ?? COMMAND_LIMITS,
     options.shardLimits?.memoryShare ?? WHOLE_SHARE,
+    options.shardLimits?.replies?.readBytesMax,
   ),
   moveLimits: options.moveLimits,
   skipsFetchesEagerly: options.skipsFetchesEagerly,

@@ -183,7 +183,7 @@ export {
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
 export { boundedReadLimitsOf, needsOrdinaryRead, runBoundedRead, runBoundedWrite } from "./limits/bounded-read.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./limits/command-limits.ts";
-export { limitsWithShare, memoryShareOf, WHOLE_SHARE } from "./limits/memory-share.ts";
+export { limitsWithShare, memoryShareOf, readLimitsWithShare, WHOLE_SHARE } from "./limits/memory-share.ts";
 export * from "./moves/export-format.ts";
 export {
   type OwnedRange,

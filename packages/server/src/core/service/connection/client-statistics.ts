@@ -1,4 +1,5 @@
 import { REPLY_BYTES_MAX } from "../../base/index.ts";
+import { COMMAND_LIMITS, limitsWithShare, memoryShareOf } from "../../execution/state-machine/index.ts";
 import type { ClientBuffers, ClientStatisticsSource } from "../admin/index.ts";
 import type { Counts } from "../statistics/index.ts";
 import type { ClientReaper } from "./client-reaper.ts";
@@ -17,6 +18,7 @@ export class ClientStatisticsView implements ClientStatisticsSource {
     const { fetchedBytes, inputBytes, outputBytes } = shared.budget;
     this.limits = {
       ...infoLimits,
+      limit_command_values_bytes: limitsWithShare(COMMAND_LIMITS, memoryShareOf(shared.budget)).valuesBytesMax,
       limit_reply_bytes: Math.min(REPLY_BYTES_MAX, shared.replyMemory.limits.readBytesMax),
       limit_large_replies_bytes: shared.replyMemory.limits.memoryBytesMax,
       limit_fetched_bytes: fetchedBytes,

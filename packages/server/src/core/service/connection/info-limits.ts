@@ -12,7 +12,6 @@ import {
   WAITING_REQUESTS_MAX,
 } from "../../base/index.ts";
 import { INLINE_BYTES_MAX } from "../../execution/resp/index.ts";
-import { COMMAND_LIMITS } from "../../execution/state-machine/index.ts";
 import { CONNECTIONS_MAX } from "../admin/index.ts";
 import { INFLIGHT_PER_CONNECTION_MAX, INFLIGHT_PER_NODE_MAX } from "./command-intake.ts";
 import { WAIT_MS_MAX } from "./handlers/index.ts";
@@ -27,7 +26,6 @@ export const infoLimits: Readonly<Record<string, number>> = {
   limit_value_bytes: REQUEST_LIMITS.argumentBytesMax,
   limit_command_arguments: REQUEST_LIMITS.argumentsMax,
   limit_command_bytes: REQUEST_LIMITS.commandBytesMax,
-  limit_command_values_bytes: COMMAND_LIMITS.valuesBytesMax,
   limit_entry_weight_bytes: ENTRY_COST_MAX,
   limit_inline_bytes: INLINE_BYTES_MAX,
   limit_input_backlog_bytes: BACKLOG_BYTES_MAX,

@@ -261,7 +261,9 @@ function checkOperation(args: readonly Uint8Array[], rules: Rules): Reply | unde
 
 /** The unwritten ranges of sparse sources cost nothing to read, but the result and its pages need memory for them. */
 function chargeForGaps(context: CommandContext, sources: readonly Source[], length: number): void {
-  const storedBytes = sources.flat().reduce((sum, { bytes }) => sum + bytes.length, 0);
+  // Only the largest source counts, because a key that is named twice is charged once.
+  const sizes = sources.map((source) => source.reduce((sum, { bytes }) => sum + bytes.length, 0));
+  const storedBytes = sizes.reduce((one, other) => Math.max(one, other));
   withTemporaryMemory(context, () => chargeForMemory(context, Math.ceil(1.5 * Math.max(0, length - storedBytes))));
 }
 

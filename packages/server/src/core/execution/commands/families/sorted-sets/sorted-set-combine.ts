@@ -165,6 +165,7 @@ function* intersect(
   sources: readonly Source[],
   { weights, aggregate }: Combination,
   limit = 0,
+  copies = SORTED_SET_COPIES,
 ): Steps<ElementList> {
   const members = new ElementList(HASH_BYTES);
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
@@ -178,7 +179,7 @@ function* intersect(
     let score = weighted(first.source.score(), first.weight);
     for (const { source, weight } of others) score = combined(score, product(source.score(), weight), aggregate);
     members.addCurrent(tree, scoreKey(score, scoreBuffer));
-    chargeForLast(context, members, SORTED_SET_COPIES);
+    chargeForLast(context, members, copies);
     return members.count !== limit;
   });
   return members;
@@ -246,7 +247,7 @@ const combineAndStore = (name: string, operation: Operation): StepFields =>
 function* countIntersection(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const { keys, limit } = cardOptions(args);
   const given: Combination = { keys, weights: keys.map(() => 1), aggregate: "sum", withScores: false };
-  return integer((yield* intersect(context, sourcesOf(context, slot, keys, "inter"), given, limit)).count);
+  return integer((yield* intersect(context, sourcesOf(context, slot, keys, "inter"), given, limit, 1)).count);
 }
 
 /** Parses `numkeys key [key ...] [LIMIT limit]` for ZINTERCARD and SINTERCARD. */
