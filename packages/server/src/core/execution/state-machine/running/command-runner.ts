@@ -1,4 +1,13 @@
-import { assert, coverageProbe, type Index, LSNS_PER_ENTRY, rulesAt, type Slot } from "../../../base/index.ts";
+import {
+  assert,
+  coverageProbe,
+  encodedBytesOf,
+  type Index,
+  KIB,
+  LSNS_PER_ENTRY,
+  rulesAt,
+  type Slot,
+} from "../../../base/index.ts";
 import {
   ABORTED,
   type CommandSpec,
@@ -31,6 +40,13 @@ const MANY_ARGUMENTS = 1_024;
  * not charged. It is only added to the work meter, which tells the peers that this node is busy.
  */
 const ARGUMENT_WORK_BYTES = 4_096;
+
+/**
+ * A trial run may do this much work, plus some for each byte of the arguments and of the allowed reply. Every waiting
+ * write repeats its trial on every replica, so a costly one counts as having a large reply. These are part of the level.
+ */
+const TRIAL_WORK_BYTES: number = 512 * KIB;
+const TRIAL_WORK_PER_BYTE = 4;
 
 export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
@@ -148,10 +164,13 @@ export class CommandRunner {
     if (bytesMax === 0) return NO_ROOM_FOR_REPLY;
     const { context } = this.#state;
     this.#begin(spec, command);
-    const reply = runCommand(spec, new Overlay(context), slot, command.args);
+    const workMax = TRIAL_WORK_BYTES + TRIAL_WORK_PER_BYTE * (bytesMax + encodedBytesOf(command.args));
+    const reply = context.withinWork(workMax, () => runCommand(spec, new Overlay(context), slot, command.args));
     this.workBytes += context.usedWorkBytes;
-    if (reply === ABORTED) return context.hasCacheMiss ? ABORTED : undefined;
-    if (replyBytes(reply) <= bytesMax) return undefined;
+    if (context.hasCacheMiss && (reply === ABORTED || reply === undefined)) return ABORTED;
+    // The real run gives the same error.
+    if (reply === ABORTED || context.firstError !== undefined) return undefined;
+    if (reply !== undefined && replyBytes(reply) <= bytesMax) return undefined;
     coverageProbe("session: write refused for its reply");
     return NO_ROOM_FOR_REPLY;
   }

@@ -188,3 +188,16 @@ test.each([
   const [exec, exists] = [...replica.replies.values()].slice(-2) as [string, string];
   expect([exec.slice(0, 80), exists]).toEqual([expect.stringMatching(reply), written]);
 });
+
+test("a write whose trial run is costly waits for room, whatever its reply", () => {
+  const shard = new Shard(IN_SESSIONS);
+  for (let part = 0; part < 20; part += 1) shard.run(`append page ${"p".repeat(50_000)}`);
+  const [holder] = shard.fillRoom();
+  const send = shard.open();
+  const line = "exec bitcount page ; incr n";
+  expect(send(1, line)).toEqual(FULL);
+  expect(send(1, "exec strlen page ; incr n")).toBe("[1000000 1]");
+  holder(2, "incr other");
+  holder(2, "incr other");
+  expect(send(2, line)).toBe("[3000000 2]");
+});
