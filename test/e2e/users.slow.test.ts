@@ -29,6 +29,8 @@ test("a password that was set while a node was down is required there too, even 
   const unauthenticated = await eventually("node-3 to listen", 60_000, () =>
     dial(cluster, "node-3").catch(() => undefined),
   );
+  expect(await ask(unauthenticated, "AUTH", "default", "")).toMatch(/^-LOADING /);
+  // A node that is cut off may close a connection whose command it has refused.
   for (const command of [
     ["GET", "a"],
     ["SET", "a", "y"],
@@ -36,9 +38,8 @@ test("a password that was set while a node was down is required there too, even 
     ["ACL", "LIST"],
     ["CLUSTER", "SLOTS"],
   ]) {
-    expect(await ask(unauthenticated, ...command), command.join(" ")).toMatch(/^-LOADING /);
+    expect(await ask(await dial(cluster, "node-3"), ...command), command.join(" ")).toMatch(/^-LOADING /);
   }
-  expect(await ask(unauthenticated, "AUTH", "default", "")).toMatch(/^-LOADING /);
   const { host, grpcPort } = cluster.node("node-3");
   const client = new Client(`${host}:${grpcPort}`, credentials.createInsecure());
   onTestFinished(() => client.close());
@@ -49,7 +50,7 @@ test("a password that was set while a node was down is required there too, even 
   });
   expect(code).toBe(status.UNAVAILABLE);
 
-  // A node that is cut off may close a connection whose command it has refused, but it keeps a quiet one.
+  // It keeps a quiet connection.
   const quiet = await dial(cluster, "node-3");
 
   // Once it reaches the other nodes, it learns of the password.
