@@ -40,6 +40,7 @@ const DENY_SYSTEM_FILES = `
     fs[name] = (path, ...rest) => (/^\\/(proc|sys)\\//.test(path) ? deny("open") : real(path, ...rest));
   }
   process.memoryUsage = () => deny("uv_resident_set_memory");
+  process.memoryUsage.rss = process.memoryUsage;
   require("node:module").syncBuiltinESMExports();`;
 
 test("a node and a proxy serve although they may read nothing in /proc and /sys", async () => {
