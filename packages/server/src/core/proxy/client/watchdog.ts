@@ -78,7 +78,9 @@ export class Watchdog {
     silence.tick(elapsedMs, greeted);
     if (silence.isPastDeadline || (exchange.options.isHandshake === true && silence.ms >= REQUEST_MS_MAX))
       return this.#upstream.onDeadline(silence.ms, this.#client.isBlocked && !silence.isLost);
-    if (greeted !== undefined && this.#shouldWaitElsewhere(target)) return this.#upstream.onDeadline(silence.ms, true);
+    // A node in a long command may still make an offer to the abandoned wait, which keeps those entries from the new one.
+    if (greeted !== undefined && !silence.isNodeBusy && this.#shouldWaitElsewhere(target))
+      return this.#upstream.onDeadline(silence.ms, true);
     if (this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
   }
 
