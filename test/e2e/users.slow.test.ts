@@ -50,7 +50,7 @@ test("a password that was set while a node was down is required there too, even 
   });
   expect(code).toBe(status.UNAVAILABLE);
 
-  // It keeps a quiet connection.
+  // A node that is cut off keeps a connection that has sent nothing.
   const quiet = await dial(cluster, "node-3");
 
   // Once it reaches the other nodes, it learns of the password.
