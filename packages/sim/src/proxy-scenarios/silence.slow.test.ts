@@ -28,6 +28,20 @@ test.each([[script("costly")], ["KEYS costly"]])("%j is sent once to a node that
   expect([client.take(1)[0]![0] === "-", copiesOf(run.site, "costly")]).toEqual([false, 1]);
 });
 
+test.each([
+  [2_500, false],
+  [12_000, true],
+])("a blocked client waits at a node that runs a long command of %i ms (it leaves: %s)", (ms, leaves) => {
+  const run = new ProxyScenario();
+  const client = run.connect();
+  client.send("BLPOP jobs 0");
+  run.runFor(200);
+  runLongCommand(run.site, run.node, ms);
+  expect(copiesOf(run.site, "SHERD.AWAIT") > 1).toBe(leaves);
+  run.connect().ask("RPUSH jobs a");
+  expect(client.take(1)).toEqual(["[jobs a]"]);
+});
+
 test("a costly read is hedged if its node hangs without having announced a long command", () => {
   const run = new ProxyScenario();
   const client = run.connect();
