@@ -53,6 +53,7 @@ export * from "./large-requests.ts";
 export {
   isFrozenLevel,
   isOlderLevel,
+  isServedLevel,
   LEVEL_1,
   LEVEL_2,
   LEVEL_3,
@@ -62,6 +63,7 @@ export {
   LEVEL_7,
   LEVEL_8,
   LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
   LEVELS,
   type Level,
 } from "./level.ts";

@@ -34,11 +34,19 @@ const LEVEL_9: Level = 9;
 const LEVEL_10: Level = 10;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
 export const LEVEL_NEWEST: Level = LEVEL_10;
+/**
+ * The lowest level at which a group takes requests, and that a peer must support. It is the level of the last release,
+ * from which a rolling upgrade is possible. A group below it only applies its log, and then raises its level.
+ */
+export const LEVEL_SERVED_MIN: Level = LEVEL_9;
 /** All levels that this version knows, in ascending order. */
 export const LEVELS: readonly Level[] = Array.from({ length: LEVEL_NEWEST }, (_, at) => at + 1);
 
 /** True if a release has written the level. Tests hold such a level to the files that `npm run freeze` has recorded. */
 export const isFrozenLevel = (level: Level): boolean => level <= LEVEL_9;
+
+/** True if a group at the level takes requests. */
+export const isServedLevel = (level: Level): boolean => level >= LEVEL_SERVED_MIN;
 
 /** True if this version can upgrade from the level. */
 export const isOlderLevel = (level: Level): boolean => level < LEVEL_NEWEST;
