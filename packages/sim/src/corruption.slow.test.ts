@@ -1,5 +1,4 @@
 import { FLUSH_AGE_MS, META_GROUP, SherdError } from "sherd/core/base";
-import { LEVEL_1_DIRECTORY } from "sherd/core/replication/cluster";
 import type { Replica } from "sherd/core/replication/replica";
 import { expect, test } from "vitest";
 import { checkKey } from "./checkers/index.ts";
@@ -8,8 +7,13 @@ import { Scenario } from "./testing/scenario.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
 
-/** A cluster whose upgrade is not finished, so that it rebuilds no replica. */
-const beforeUpgrade = (seed: bigint): Scenario => new Scenario(seed, { newDirectoryLevels: LEVEL_1_DIRECTORY });
+/** The meta group's leader changes no membership, so a corrupt replica stays as it is. */
+const neverRebuilds: Sabotage = {
+  node(node) {
+    node.components.membership.tick = () => {};
+    return node;
+  },
+};
 
 /** Writes each key twice, so that the engine also holds an older value. */
 function writeKeysTwice(scenario: Scenario): void {
@@ -48,7 +52,7 @@ function servesEverywhere(scenario: Scenario): void {
 }
 
 test("a leader with corrupt rows transfers its leadership and stays a voter, also after a restart", () => {
-  const scenario = beforeUpgrade(11n);
+  const scenario = new Scenario(11n, { sabotage: neverRebuilds });
   writeKeysTwice(scenario);
   const corrupted = scenario.leader();
   corrupt(scenario, corrupted);
@@ -74,7 +78,7 @@ test("a leader with corrupt rows transfers its leadership and stays a voter, als
 });
 
 test("a corrupt replica never leads, even if it is preferred and told to", () => {
-  const scenario = beforeUpgrade(12n);
+  const scenario = new Scenario(12n, { sabotage: neverRebuilds });
   writeKeysTwice(scenario);
   const [corrupted] = scenario.others(scenario.leader()) as [SimHost, SimHost];
   corrupt(scenario, corrupted);
@@ -145,26 +149,6 @@ test("a node is not ready until its rebuilt replica votes, so a rolling restart 
   });
   expect(unready).toBeGreaterThan(0);
   scenario.waitUntil("ready", () => corrupted.node?.status().ready === true);
-});
-
-test("a rebuild waits for an unfinished upgrade, and reports that", () => {
-  const scenario = beforeUpgrade(16n);
-  writeKeysTwice(scenario);
-  const corrupted = scenario.leader();
-  const before = replicaAt(scenario, corrupted)?.id;
-  corrupt(scenario, corrupted);
-  scenario.runFor(10_000);
-  expect(replicaAt(scenario, corrupted)?.id).toBe(before);
-  expect(corrupted.node?.map.membership).toBeUndefined();
-  const text = expect.stringContaining("will be rebuilt when the upgrade is finished");
-  expect(corrupted.node?.status().problems).toEqual([expect.objectContaining({ kind: "replica-damaged", text })]);
-  corrupted.process?.run(() => expect(corrupted.node?.finishUpgrade([])).toBeUndefined());
-  scenario.runFor(5_000);
-  scenario.waitUntil("another one votes and serves", () => {
-    const next = replicaAt(scenario, corrupted);
-    return next !== undefined && next.id !== before && next.serves && votes(next);
-  });
-  servesEverywhere(scenario);
 });
 
 test("a corrupt replica of the meta group is rebuilt, whichever node leads the group", () => {

@@ -1,5 +1,3 @@
-import { firstLevelOf } from "sherd/core/base";
-import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { compareReplicas } from "./replica-states.ts";
 import { ask } from "./testing/ask.ts";
@@ -11,8 +9,7 @@ const LIBRARY = `#!lua name=adding
   redis.register_function('add', function(KEYS) ${ADD} end)
   redis.register_function{function_name='force', callback=function(KEYS) ${ADD} end, flags={'allow-oom'}}`;
 
-const start = (shards: number, levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
-  new Scenario(108n, { newDirectoryLevels: levels, shards });
+const start = (shards: number): Scenario => new Scenario(108n, { shards });
 const sizesOf = ({ cluster }: Scenario) => cluster.hosts.map(({ node }) => node!.components.dataSize);
 
 function restart(scenario: Scenario): void {
@@ -133,16 +130,4 @@ test("the settings are validated, and `maxmemory` stays fixed", () => {
   scenario.runFor(1_000);
   expect(ask(scenario, 1, "info memory")).toContain("maxmemory_policy:allkeys-lru");
   expect(sizesOf(scenario).map(({ excessBytes }) => excessBytes)).toEqual([0, 0, 0]);
-});
-
-test("until the upgrade is finished, only the defaults are accepted, and no size is stored", () => {
-  const level = firstLevelOf("limitsDataSize") - 1;
-  const scenario = start(1, { ...NEW_DIRECTORY, directoryLevel: level, minPeerLevel: level, createdLevel: level });
-  expect(ask(scenario, 0, "config set max-data-size 1gb")).toContain("SHERD_LEVEL_NOT_YET");
-  expect(ask(scenario, 0, "config set maxmemory-policy allkeys-lru")).toContain("SHERD_LEVEL_NOT_YET");
-  expect(ask(scenario, 0, "set a b", "config set maxmemory-policy noeviction ordered-pipelines yes")).toBe("OK");
-  const node = scenario.leader().node!;
-  scenario.runFor(1_000);
-  expect(node.map.settings).not.toHaveProperty("maxmemoryPolicy");
-  expect(node.replicaOf(scenario.group)!.keyspace.systemNames("size")).toEqual([]);
 });

@@ -1,5 +1,3 @@
-import { firstLevelOf } from "sherd/core/base";
-import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { expect, test, vi } from "vitest";
 import { NEARLY_FULL_BYTES } from "./faults/disk-faults.ts";
 import { ask } from "./testing/ask.ts";
@@ -12,8 +10,7 @@ const LIBRARY = `#!lua name=locks
   redis.register_function('release', function(KEYS, ARGV) ${RELEASE} end)
   redis.register_function('replace', function(KEYS) ${REPLACE} end)`;
 
-const start = (shards: number, levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
-  new Scenario(8n, { newDirectoryLevels: levels, shards });
+const start = (shards: number): Scenario => new Scenario(8n, { shards });
 
 function setFreeBytes(scenario: Scenario, bytes: number): void {
   for (const { disk } of scenario.cluster.hosts) disk.capacityBytes = disk.usedBytes() + bytes;
@@ -65,13 +62,4 @@ test("scripts that outpace the flushes of a nearly full disk do not make the WAL
   for (const flush of flushes) flush.mockRestore();
   scenario.runFor(10_000);
   expect(ask(scenario, leader, ["eval", RELEASE, "1", "a", "old"])).toBe("0");
-});
-
-test("until the upgrade is finished, a nearly full disk refuses every script that may write", () => {
-  const level = firstLevelOf("runsScriptsOnFullDisk") - 1;
-  const scenario = start(1, { ...NEW_DIRECTORY, directoryLevel: level, minPeerLevel: level, createdLevel: level });
-  const release = ["eval", RELEASE, "1", "a", "old"];
-  expect(ask(scenario, 0, release)).toBe("0");
-  setFreeBytes(scenario, NEARLY_FULL_BYTES);
-  expect(ask(scenario, 0, release)).toMatch(REFUSED);
 });

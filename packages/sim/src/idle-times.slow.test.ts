@@ -4,7 +4,6 @@ import { groupId } from "sherd/core/base";
 import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { expect, test } from "vitest";
 import { SearchScenario } from "./testing/search-scenario.ts";
-import { RollingUpgrade } from "./upgrade.ts";
 import { slotOf } from "./workload/index.ts";
 
 const IDLE_MS = 5_100;
@@ -85,11 +84,9 @@ test("a shard does not take a key for idle that was read while its slot moved th
   expect(Math.max(...used.map((key) => idleOf(run, key)))).toBeLessThanOrEqual(2);
 });
 
-test.each([
-  [9, /may write or that spans shards/],
-  [8, /idle time is not tracked for every key/],
-] as const)("at level %i, only what is not logged learns an idle time", (level, error) => {
-  const run = new SearchScenario({ cluster: { newDirectoryLevels: RollingUpgrade.createdAt(level) } });
+test("only what is not logged learns an idle time", () => {
+  const error = /may write or that spans shards/;
+  const run = new SearchScenario();
   run.ask("SET key 1");
   run.runFor(IDLE_MS);
   expect(run.ask("MULTI", "TYPE key", "OBJECT IDLETIME key", "EXEC")).toMatch(/^\[string [56]\]$/);

@@ -3,7 +3,7 @@ import { OLD_COPY, OLD_COPY_SITUATIONS } from "./old-copy.ts";
 import { runSeed } from "./run.ts";
 
 const RUN = { profile: OLD_COPY, steps: 0, nodes: 3, shards: 1 };
-const EVIDENCE_ERASED = "old copy: a restart before the upgrade erases the evidence of a split";
+const EVIDENCE_ERASED = "old copy: a restart without stored histories erases the evidence of a split";
 
 test.each(OLD_COPY_SITUATIONS.map(({ what }, at) => [what, at] as const))("an old copy is noticed when %s", (_, at) => {
   expect(runSeed({ ...RUN, seed: BigInt(at) }).violation).toBeUndefined();

@@ -4,12 +4,11 @@
  * reported, and that a replica keeps the acknowledged writes.
  */
 
-import { firstLevelOf, groupId, index, META_GROUP, type ReplicaId } from "sherd/core/base";
+import { groupId, index, META_GROUP, type ReplicaId } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
 import {
   comparisonOf,
   isRemoved,
-  NEW_DIRECTORY,
   POSSIBLE_SPLIT_ADVICE,
   replaceAfter,
   requestCheck,
@@ -19,6 +18,7 @@ import { Harness, KIB, NO_COMPARISON, namedSituation, type Setup } from "./harne
 import { reliableNetwork } from "./network/index.ts";
 import { NO_CHECKS, type SimHost } from "./node/index.ts";
 import type { DriverOptions } from "./run-options.ts";
+import { suspendHistories } from "./without-histories.ts";
 import { call, interpretReply } from "./workload/index.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
 
@@ -29,7 +29,6 @@ const PATIENCE = { msMax: 20_000, pollMs: 20 };
 /** An idle group is quiescent after this time. */
 const QUIESCENT_MS = 6_000;
 const LOST_WRITES_MAX = 10;
-const OLD_LEVEL = firstLevelOf("comparesHistories") - 1;
 const SHORT_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 32 * KIB, retainedBytesMax: 128 * KIB };
 const REPLACE_AFTER_MS = 10_000;
 const KEEPS_BOTH = "both sides of a split are kept";
@@ -37,14 +36,14 @@ const KEEPS_BOTH = "both sides of a split are kept";
 interface Situation {
   readonly what: string;
   readonly play: (run: OldCopyRun) => void;
-  /** The cluster has not finished its upgrade to the level at which replicas exchange their histories. */
-  readonly isBeforeUpgrade?: true;
+  /** The cluster begins without the histories of its logs, so only Raft's own messages can reveal a split. */
+  readonly lacksHistories?: true;
   readonly nodes?: number;
   readonly hasShortLog?: true;
 }
 
-/** Raft's own messages reveal these. */
-const PLAIN_SITUATIONS: readonly Situation[] = [
+/** A seed selects the situation whose position is its remainder. */
+export const OLD_COPY_SITUATIONS: readonly Situation[] = [
   { what: "the leader is quiescent", play: (run) => run.restoreUnderLeader() },
   { what: "a later term has a shorter log", play: (run) => run.split("later", 0) },
   { what: "a later term has a longer log", play: (run) => run.split("later", 2 * LOST_WRITES_MAX) },
@@ -53,20 +52,18 @@ const PLAIN_SITUATIONS: readonly Situation[] = [
     what: "the same term has a second leader with a longer log",
     play: (run) => run.split("same", 2 * LOST_WRITES_MAX),
   },
-];
-
-/** A seed selects the situation whose position is its remainder. */
-export const OLD_COPY_SITUATIONS: readonly Situation[] = [
-  ...PLAIN_SITUATIONS,
-  ...PLAIN_SITUATIONS.map(
-    ({ what, play }): Situation => ({ what: `${what}, before the upgrade`, play, isBeforeUpgrade: true }),
-  ),
+  { what: "only a heartbeat shows the lost entries", play: (run) => run.restoreUnderLeader(), lacksHistories: true },
+  {
+    what: "only the entries show the second leader of a term",
+    play: (run) => run.split("same", 2 * LOST_WRITES_MAX),
+    lacksHistories: true,
+  },
   { what: "an election follows the second leader of a term", play: (run) => run.splitAndElect() },
-  { what: "two histories were mixed before the upgrade", play: (run) => run.splitAndElect(), isBeforeUpgrade: true },
+  { what: "an old release has mixed two histories", play: (run) => run.splitAndElect(), lacksHistories: true },
   { what: "the leader offers a snapshot", play: (run) => run.splitAndTruncate(), hasShortLog: true },
   { what: "the intact replica has been replaced", play: (run) => run.splitAndReplace(false), nodes: 4 },
   { what: "the replaced replica restarts", play: (run) => run.splitAndReplace(true), nodes: 4 },
-  { what: "a restart has erased the evidence of a split", play: (run) => run.splitAndForget(), isBeforeUpgrade: true },
+  { what: "a restart has erased the evidence of a split", play: (run) => run.splitAndForget(), lacksHistories: true },
 ];
 
 /** Returns the number of operations. */
@@ -74,9 +71,14 @@ export function playOldCopy(world: World, options: DriverOptions): number {
   const situation =
     namedSituation(options, OLD_COPY_SITUATIONS, ({ what }) => what) ??
     (OLD_COPY_SITUATIONS[Number(options.seed % BigInt(OLD_COPY_SITUATIONS.length))] as Situation);
-  const run = new OldCopyRun(world, options, situation);
-  situation.play(run);
-  return run.cluster.recorder.operations;
+  const resumeHistories = situation.lacksHistories && suspendHistories();
+  try {
+    const run = new OldCopyRun(world, options, situation, resumeHistories);
+    situation.play(run);
+    return run.cluster.recorder.operations;
+  } finally {
+    resumeHistories?.();
+  }
 }
 
 const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
@@ -106,20 +108,19 @@ interface IntactSide {
 
 class OldCopyRun extends Harness {
   readonly #random: Random = this.world.random.stream(OLD_COPY);
+  /** Undefined if the cluster has had histories from its start. */
+  readonly #resumeHistories: (() => void) | undefined;
 
   constructor(
     world: World,
     { engine, sabotage }: DriverOptions,
-    { isBeforeUpgrade, nodes = 3, hasShortLog }: Situation,
+    { lacksHistories, nodes = 3, hasShortLog }: Situation,
+    resumeHistories: (() => void) | undefined,
   ) {
     const setup: Setup = {
       nodes,
       copies: 3,
-      ...(isBeforeUpgrade && {
-        newDirectoryLevels: { ...NEW_DIRECTORY, directoryLevel: OLD_LEVEL, createdLevel: OLD_LEVEL },
-        comparison: NO_COMPARISON,
-        mayDiffer: true,
-      }),
+      ...(lacksHistories && { comparison: NO_COMPARISON, mayDiffer: true }),
       watch: () => NO_CHECKS,
       network: reliableNetwork(0.1, 1),
       log: hasShortLog && SHORT_LOG,
@@ -128,6 +129,7 @@ class OldCopyRun extends Harness {
       sabotage,
     };
     super(world, setup, PATIENCE);
+    this.#resumeHistories = resumeHistories;
     this.cluster.start();
     this.runFor(3_000);
   }
@@ -162,7 +164,7 @@ class OldCopyRun extends Harness {
     this.#rejoin(side);
   }
 
-  /** Before the upgrade, a history is not stored, so a restart loses the checksums of the terms that a flush has reached. */
+  /** While a history is not stored, a restart loses the checksums of the terms that a flush has reached. */
   splitAndForget(): void {
     const side = this.#fork("same", 4 * LOST_WRITES_MAX);
     const running = this.others(side.intact);
@@ -242,7 +244,7 @@ class OldCopyRun extends Harness {
   #rejoin({ intact, replica, acknowledged }: IntactSide): void {
     const { hosts } = this;
     const leader = this.leaderOf(SHARD);
-    const { host, history } = (leader.node as Node).components;
+    const { host } = (leader.node as Node).components;
     // The intact replica may not have recorded the commit of its last entry.
     const termThere = host.log.term(SHARD, index(replica.committed - 1));
     const hasHidingLeader = (): boolean =>
@@ -251,10 +253,10 @@ class OldCopyRun extends Harness {
     this.waitUntil("a split is reported", () => hosts.some(reportsSplit) || hasHidingLeader());
     const isHidden = hasHidingLeader();
     if (isHidden) this.world.coverage.count("old copy: indexes and terms hide the split");
-    // Before the upgrade, nothing keeps such histories apart. Afterwards, the comparison must not rebuild either side.
-    const mayMix = isHidden && !history.isExchanged;
+    // Only the exchange of histories keeps such logs apart. Once they are mixed, the comparison must not rebuild either side.
+    const mayMix = isHidden && this.#resumeHistories !== undefined;
     if (mayMix) {
-      this.#upgradeAndCompare();
+      this.#resumeAndCompare();
       this.waitUntil("a split is reported", () => hosts.some((one) => reportsSplit(one) || listsMismatch(one)));
       if (!hosts.some(reportsSplit) && !hosts.some(listsSplit)) return this.#expectQuestion(replica.term);
     }
@@ -267,18 +269,18 @@ class OldCopyRun extends Harness {
     const kept = replicaOn(intact) as Replica;
     if (!mayMix && kept.keys > acknowledged)
       throw new Violation("two histories are not mixed", `${kept.keys} keys instead of ${acknowledged}`);
-    if (history.isExchanged && !hosts.some(({ node }) => node?.replicaOf(META_GROUP)?.hasDiverged))
+    if (!hosts.some(({ node }) => node?.replicaOf(META_GROUP)?.hasDiverged))
       this.waitUntil("a split is reported", () => hosts.some(listsSplit));
     this.#crashAll();
     reporter.start();
     this.waitUntil("a split is reported after a restart", () => reportsSplit(reporter));
   }
 
-  #upgradeAndCompare(): void {
+  #resumeAndCompare(): void {
     // A change of leader can reveal the split meanwhile. If two replicas stop, the shard has no leader any more.
     const hasQuorum = (): boolean => this.hosts.filter((host) => replicaOn(host)?.hasDiverged).length < 2;
     this.runFor(3_000);
-    if (hasQuorum()) this.#onLeader((node) => node.finishUpgrade([]));
+    this.#resumeHistories?.();
     this.runFor(3_000);
     if (hasQuorum()) this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
   }
@@ -287,7 +289,7 @@ class OldCopyRun extends Harness {
   #expectQuestion(splitTerm: number): void {
     if (this.hosts.every((host) => (replicaOn(host)?.history.terms[0]?.term ?? 0) < splitTerm))
       throw new Violation("a split is reported", "no replica has stopped, although all histories reach the split");
-    this.world.coverage.count("old copy: a restart before the upgrade erases the evidence of a split");
+    this.world.coverage.count("old copy: a restart without stored histories erases the evidence of a split");
     const replicas = this.hosts.map((host) => replicaOn(host)?.id);
     const expectKept = (): void => {
       this.runFor(3_000);

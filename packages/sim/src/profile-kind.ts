@@ -36,9 +36,9 @@ export interface ProfileKind {
   readonly compacting?: true;
   /** The share of runs in which ordinary writes are large enough to be forwarded and logged in parts. */
   readonly parts?: number;
-  /** Every run starts at this format level, and its clients keep working until the upgrade has taken effect. */
-  readonly upgradesFrom?: number;
-  /** The run draws its numbers of nodes, shards and replicas, its settings, and any format level to upgrade from. */
+  /** Every run starts with the last release, and its clients keep working until the upgrade has taken effect. */
+  readonly upgrades?: true;
+  /** The run draws its numbers of nodes, shards and replicas, and its settings. */
   readonly drawsCluster?: true;
   /** After the other faults, one node fails until the others have shown that they serve without it. */
   readonly hasLastingFault?: true;

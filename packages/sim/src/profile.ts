@@ -54,11 +54,8 @@ export interface Profile {
   readonly retryingClients: number;
   /** The run has the workloads over several shards. */
   readonly transactions: boolean;
-  /**
-   * If the run has those workloads, its cluster starts at the newest format level. They wait for any upgrade to end.
-   */
-  readonly startsNew: boolean;
-  readonly upgradesFrom: number | undefined;
+  /** The cluster starts with the last release, and the clients keep working until the upgrade has taken effect. */
+  readonly upgrades: boolean;
   /** An operator moves slots. */
   readonly moves: boolean;
   /** An operator switches read leases on and off. */
@@ -222,8 +219,7 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
     retryingClients,
     transactions,
     moves: random.stream("moves").chance(kind.moves ?? 0),
-    upgradesFrom: kind.upgradesFrom,
-    startsNew: random.stream("starts new").chance(0.7),
+    upgrades: kind.upgrades === true,
     leases,
     proxies: random.stream("proxies").chance(kind.proxies ?? 0),
     hotKeys: 1 + random.below(6),

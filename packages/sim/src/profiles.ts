@@ -1,4 +1,3 @@
-import { LEVEL_NEWEST } from "sherd/core/base";
 import {
   ADDRESS_FAULTS,
   CLOCK_FAULTS,
@@ -223,17 +222,6 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     retryingClients: { share: 0.8, count: 2 },
     moves: 1,
   },
-  upgrade: {
-    what: "an upgrade from format level 3 during requests over several shards and moves of slots",
-    faults: ["disk slow", "crash", "cut", "slow link", "transfer leader"],
-    share: 0.5,
-    network: "any",
-    leveldb: 0.1,
-    everyMs: [1_000, 6_000],
-    transactions: 1,
-    moves: 0.7,
-    upgradesFrom: 3,
-  },
   "last-upgrade": {
     what: "an upgrade from the last release under all fault kinds, with requests over several shards and moves of slots",
     faults: FAULT_KINDS,
@@ -243,7 +231,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [1_000, 6_000],
     transactions: 0.7,
     moves: 0.5,
-    upgradesFrom: LEVEL_NEWEST - 1,
+    upgrades: true,
   },
   members: {
     what: "nodes that join, leave, fail permanently and lose rows, with crashes and unreliable links",
@@ -330,7 +318,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [1_000, 6_000],
     moves: 0.6,
     archive: 1,
-    upgradesFrom: LEVEL_NEWEST - 1,
+    upgrades: true,
   },
   eviction: {
     what: "a cache above its ceiling under all fault kinds, with moves of slots, changing settings and a continuous backup",

@@ -1,10 +1,9 @@
-import { firstLevelOf } from "sherd/core/base";
 import { type ClusterSettings, clusterSettingsOf, SAFE_SETTINGS } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { Harness } from "./harness.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
-import { RollingUpgrade } from "./upgrade.ts";
+import { LAST_RELEASE_DIRECTORY } from "./upgrade.ts";
 import { World } from "./world/index.ts";
 
 const settingsOf = ({ node }: SimHost) => clusterSettingsOf(node?.map ?? {});
@@ -18,8 +17,7 @@ test("a new cluster without the settings of a preset has the safe ones when its 
 });
 
 test.each(Object.keys(SAFE_SETTINGS))("an upgrade turns on the safe settings, but keeps the choice of %s", (field) => {
-  const newDirectoryLevels = RollingUpgrade.createdAt(firstLevelOf("hasSafeSettings") - 1);
-  const scenario = new Scenario(2n, { newDirectoryLevels });
+  const scenario = new Scenario(2n, { newDirectoryLevels: LAST_RELEASE_DIRECTORY });
   const [host] = scenario.hosts as [SimHost];
   scenario.waitUntil("the bootstrap", () => scenario.hosts.every(({ node }) => node?.inspect().ready === true));
   const chosen: Partial<ClusterSettings> = { [field]: false };

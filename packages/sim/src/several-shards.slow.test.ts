@@ -2,9 +2,8 @@ import { encodeCommand } from "@sherd/client/protocol";
 import {
   concatBytes,
   groupId,
-  LEVEL_2,
-  LEVEL_3,
   LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
   latin1Bytes,
   META_GROUP,
   type NodeId,
@@ -12,7 +11,7 @@ import {
   REQUEST_MS_MAX,
 } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
-import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
+import { coordinatorOf, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { sessionOpenedAtOldOwner } from "./bugs/move-bugs.ts";
@@ -20,7 +19,7 @@ import { Commits } from "./lost-quorum/commits.ts";
 import { RecoveryOperator } from "./lost-quorum/operator.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
-import { RollingUpgrade } from "./upgrade.ts";
+import { LAST_RELEASE_DIRECTORY, RollingUpgrade } from "./upgrade.ts";
 import { ClientConnection } from "./workload/connection.ts";
 import { World } from "./world/index.ts";
 
@@ -108,18 +107,6 @@ describe("the coordinator's shard", () => {
     );
   });
 
-  test("refuses read-only and standbys below level 6", () => {
-    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: 5, createdLevel: 5 });
-    const client = new Client(scenario, 0);
-    for (const command of [
-      "config set read-only yes",
-      ...["begin", "fence", "report 0"].map((it) => `sherd.standby ${it}`),
-    ])
-      expect(client.ask(command)).toContain("SHERD_LEVEL_NOT_YET");
-    expect([client.ask("config set read-only no"), client.ask("set a b")]).toEqual(["OK", "OK"]);
-    expect(JSON.stringify(scenario.cluster.hosts[0]?.node?.map)).not.toMatch(/readOnly|standby/i);
-  });
-
   test("a replica that lags in the middle of a standby's load serves no stale read", () => {
     const scenario = threeShards();
     const [follower, reader] = [new Client(scenario, 0), new Client(scenario, 2)];
@@ -138,14 +125,14 @@ describe("the coordinator's shard", () => {
     expect(reader.replies.at(-1)).toContain("CLUSTERDOWN");
   });
 
-  test.each([4, 5])("orders by slot and reports saturation only from level 5 on: level %i", (level) => {
-    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: level, createdLevel: level });
+  test("orders by slot and reports saturation", () => {
+    const scenario = threeShards();
     const { hosts } = scenario.cluster;
     const client = new Client(scenario, 0);
     expect(client.ask("sherd.option ordered-pipelines slot")).toBe("OK");
-    expect(client.ask("config set ordered-pipelines slot")).toContain(level === 5 ? "OK" : "SHERD_LEVEL_NOT_YET");
+    expect(client.ask("config set ordered-pipelines slot")).toBe("OK");
     scenario.runFor(1_000);
-    expect(new Client(scenario, 2).ask("config get ordered-pipelines")).toContain(level === 5 ? '"slot"' : '"no"');
+    expect(new Client(scenario, 2).ask("config get ordered-pipelines")).toContain('"slot"');
     const { node, process } = hosts[0] as SimHost;
     process?.run(() => {
       for (const sender of ["1", "2", "3", "4"]) node?.components.saturation.onRequest(sender as NodeId);
@@ -153,21 +140,21 @@ describe("the coordinator's shard", () => {
     });
     const saturated = (): number => hosts.filter((host) => host.node?.isCoordinatorSaturated).length;
     scenario.runFor(1_000);
-    expect(saturated()).toBe(level === 5 ? hosts.length : 0);
+    expect(saturated()).toBe(hosts.length);
     scenario.waitUntil("the report has expired", () => saturated() === 0);
   });
 
   test("raises its level before the shards, and serves requests meanwhile", () => {
-    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: LEVEL_3, createdLevel: LEVEL_3 });
+    const scenario = threeShards(LAST_RELEASE_DIRECTORY);
     const { hosts } = scenario.cluster;
     const client = new Client(scenario, 0);
     const levels = (): number[] => hosts[0]!.node!.status().groups.map(({ level }) => level);
-    expect(new Set(levels())).toEqual(new Set([LEVEL_3]));
-    expect(client.ask("sherd.snapshot open")).toMatch(/^\["[\d-]+" \d+ 3 /);
+    expect(new Set(levels())).toEqual(new Set([LEVEL_SERVED_MIN]));
+    expect(client.ask("sherd.snapshot open")).toMatch(new RegExp(`^\\["[\\d-]+" \\d+ ${LEVEL_SERVED_MIN} `));
     expect(new RollingUpgrade(scenario.world, hosts, false).ask(hosts[0]!, [])).toBe(true);
     // `LevelChecker` checks every message of the coordinator.
     const untilMs = scenario.world.nowMs + 3_000;
-    while (levels().includes(LEVEL_3) && scenario.world.nowMs < untilMs) {
+    while (levels().includes(LEVEL_SERVED_MIN) && scenario.world.nowMs < untilMs) {
       const sentMs = scenario.world.nowMs;
       expect(client.ask("mset a 1 b 2 c 3")).toBe("OK");
       expect(scenario.world.nowMs - sentMs).toBeLessThan(500);
@@ -177,7 +164,7 @@ describe("the coordinator's shard", () => {
   });
 
   test("is followed to a new level by a shard whose queue of reads is full", () => {
-    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: LEVEL_3, createdLevel: LEVEL_3 });
+    const scenario = threeShards(LAST_RELEASE_DIRECTORY);
     const { hosts } = scenario.cluster;
     const { requests, stateMachine } = scenario.leader().node!.replicaOf(scenario.group)!;
     vi.spyOn(requests, "hasRoomForReads", "get").mockImplementation(() => stateMachine.level === LEVEL_NEWEST);
@@ -186,16 +173,13 @@ describe("the coordinator's shard", () => {
     expect(new Client(scenario, 0).ask("mset a 1 b 2 c 3")).toBe("OK");
   });
 
-  test.each([
-    [LEVEL_2, LEVEL_NEWEST],
-    [LEVEL_3, LEVEL_3],
-  ])("works after a recovery from a lost quorum at level %i, which ends at level %i", (before, after) => {
+  test("works after a recovery from a lost quorum during an unfinished upgrade, which keeps the level", () => {
     const world = new World(8n);
     // The usual checkers do not allow a recovery to replace a group's configuration.
     const commits = new Commits(world);
     const scenario = new Scenario(world, {
       shards: 3,
-      newDirectoryLevels: { ...LEVEL_1_DIRECTORY, directoryLevel: before },
+      newDirectoryLevels: LAST_RELEASE_DIRECTORY,
       watch: (name) => commits.watch(name),
     });
     const survivor = scenario.cluster.hosts[0]!;
@@ -203,35 +187,17 @@ describe("the coordinator's shard", () => {
     const levels = (): Set<number> => new Set(survivor.node!.status().groups.map(({ level }) => level));
     expect(new Client(scenario, 0).ask("mset a 1 b 2")).toBe("OK");
     scenario.runFor(100);
-    expect(levels()).toEqual(new Set([before]));
+    expect(levels()).toEqual(new Set([LEVEL_SERVED_MIN]));
     for (const host of lost) host.process?.crash("power");
     survivor.onEnded = () => scenario.world.after(100, () => survivor.start());
     new RecoveryOperator(scenario.world, [survivor]).recover(lost.map(({ name }) => name));
     scenario.runFor(3_000);
     expect(new Client(scenario, 0).ask("rename a c", "mget a b c")).toBe('[(nil) "2" "1"]');
-    expect(levels()).toEqual(new Set([after]));
-    expect(survivor.node!.inspect().levels.directoryLevel).toBe(after);
+    expect(levels()).toEqual(new Set([LEVEL_SERVED_MIN]));
+    expect(survivor.node!.inspect().levels.directoryLevel).toBe(LEVEL_SERVED_MIN);
     expect(new RollingUpgrade(scenario.world, [survivor], false).ask(survivor, lost)).toBe(true);
     scenario.runFor(2_000);
     expect(levels()).toEqual(new Set([LEVEL_NEWEST]));
-  });
-
-  test("is added when an upgrade is finished, also with a node down, and turns atomic commands on", () => {
-    const scenario = threeShards({ ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 });
-    const { hosts } = scenario.cluster;
-    const leader = hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads) as SimHost;
-    const late = scenario.others(leader)[0] as SimHost;
-    const client = new Client(scenario, hosts.indexOf(leader));
-    expect(client.ask("config set atomic-multi-key-commands yes")).toMatch(/SHERD_LEVEL_NOT_YET/);
-    late.process?.crash("process");
-    scenario.runFor(3_000);
-    expect(new RollingUpgrade(scenario.world, hosts, false).ask(leader, [late])).toBe(true);
-    const hasLeader = ({ node }: SimHost): boolean => node?.replicaOf(groupId(4))?.leader !== undefined;
-    scenario.waitUntil("a coordinator", () => scenario.others(late).every(hasLeader));
-    expect(client.ask("mset a 1 b 2", "rename a c", "config get atomic*")).toBe('["atomic-multi-key-commands" "yes"]');
-    late.start();
-    scenario.waitUntil("the late node", () => late.node?.status().ready === true && hasLeader(late));
-    expect(client.ask("mget a b c")).toBe('[(nil) "2" "1"]');
   });
 });
 

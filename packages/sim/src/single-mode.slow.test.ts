@@ -138,15 +138,6 @@ test("a connected node that does not answer causes an error", () => {
   expect(client.ask("CLIENT KILL ID 1")[0]).toContain("INDETERMINATE");
 });
 
-test("a node of an older release gets messages in their old form, and no query", () => {
-  const { hosts, client, subscribers } = start();
-  vi.spyOn(hosts[0]!.node!.components.upgrade, "levelOf").mockReturnValue(5);
-  const counted = vi.spyOn(hosts[1]!.node!.components.peerClients, "onPublished");
-  expect(client.ask("PUBLISH c m", "PUBSUB NUMPAT")).toEqual(["1", expect.stringContaining("before 0.6.0")]);
-  expect(subscribers[1]!.take(1)).toEqual(['["message" "c" "m"]']);
-  expect(counted).not.toHaveBeenCalled();
-});
-
 test("a node that has no cluster map yet does not take its own clients for all", () => {
   const { peerClients, map } = start().hosts[0]!.node!.components;
   expect(peerClients.obstacle()).toBeUndefined();

@@ -1,5 +1,5 @@
-import { LEVEL_1, LEVEL_2, LEVEL_NEWEST, type Level } from "sherd/core/base";
-import { LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
+import { LEVEL_NEWEST, LEVEL_SERVED_MIN } from "sherd/core/base";
+import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 
@@ -8,9 +8,11 @@ const STEP_MS = [200, 3_000] as const;
 /** The range of the time after which the operator stops downgrading nodes on purpose. */
 const FORWARD_MS = [1_000, 12_000] as const;
 
+/** The format level markers of a directory that the last release has created. */
+export const LAST_RELEASE_DIRECTORY: RecordedLevels = { ...NEW_DIRECTORY, directoryLevel: LEVEL_SERVED_MIN };
+
 /**
- * A simulated rolling upgrade. In half of the runs, the data directories were created by an older release of format
- * level 1 or 2. The profile `upgrade` starts at level 3, and two others at the level of the last release.
+ * A simulated rolling upgrade of a cluster whose data directories were created by the last release.
  *
  * The operator restarts the nodes one by one with the current release, sometimes downgrades one, and then
  * finishes the upgrade. The operator also makes mistakes: a node that was declared dead returns, or the older release
@@ -26,31 +28,15 @@ export class RollingUpgrade {
   /** Whether nodes may be restarted. If not, all nodes run the current release from the start. */
   readonly #restarts: boolean;
   readonly #forwardMs: number;
-  /** The maximum format level of the older release. */
-  readonly #older: Level;
   #over = false;
 
-  constructor(world: World, hosts: readonly SimHost[], restarts: boolean, older: Level = LEVEL_1) {
+  constructor(world: World, hosts: readonly SimHost[], restarts: boolean) {
     this.#world = world;
     this.#hosts = hosts;
     this.#random = world.random.stream("upgrade");
     this.#restarts = restarts;
-    this.#older = older;
     this.#forwardMs = this.#random.between(...FORWARD_MS);
-    if (restarts) for (const host of hosts) host.releaseLevel = this.#older;
-  }
-
-  /** Draws the format level markers of the run's new data directories. */
-  static drawDirectoryLevels(random: Random): RecordedLevels {
-    if (!random.stream("first level").chance(0.5)) return NEW_DIRECTORY;
-    return random.stream("second level").chance(0.5)
-      ? { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 }
-      : LEVEL_1_DIRECTORY;
-  }
-
-  /** The markers of a directory that the release of this level has created. Releases record that from level 3 on. */
-  static createdAt(level: Level): RecordedLevels {
-    return { ...NEW_DIRECTORY, directoryLevel: level, createdLevel: level };
+    if (restarts) for (const host of hosts) host.releaseLevel = LEVEL_SERVED_MIN;
   }
 
   /** True if some node has the newest level in all its replicas. */
@@ -72,7 +58,7 @@ export class RollingUpgrade {
   #step(): void {
     const host = this.#random.pick(this.#hosts);
     const forward = this.#world.nowMs > this.#forwardMs;
-    const releaseLevel = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : this.#older;
+    const releaseLevel = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : LEVEL_SERVED_MIN;
     if (this.#restarts && host.releaseLevel !== releaseLevel) {
       this.#world.coverage.count(`upgrade: node goes ${releaseLevel === LEVEL_NEWEST ? "forward" : "back"}`);
       host.releaseLevel = releaseLevel;
@@ -84,8 +70,8 @@ export class RollingUpgrade {
     const away = this.#hosts.filter(({ process }) => process === undefined);
     const without = this.#random.chance(0.3) ? away : [];
     if (this.ask(host, without) && this.#restarts) {
-      for (const dead of without) dead.releaseLevel = this.#older;
-      this.#random.pick(this.#hosts).releaseLevel = this.#older;
+      for (const dead of without) dead.releaseLevel = LEVEL_SERVED_MIN;
+      this.#random.pick(this.#hosts).releaseLevel = LEVEL_SERVED_MIN;
     }
   }
 

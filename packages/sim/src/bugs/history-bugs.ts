@@ -28,7 +28,7 @@ export const historyBugs: readonly Bug[] = [
     what: "the comparison takes no notice of histories that contradict each other",
     make: () => omittingFrom(MessageTag.comparison),
     profile: OLD_COPY,
-    situation: "two histories were mixed before the upgrade",
+    situation: "an old release has mixed two histories",
     breaks: "a split is reported",
   },
   {

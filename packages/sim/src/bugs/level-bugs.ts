@@ -34,13 +34,14 @@ export const levelBugs: readonly Bug[] = [
     what: "the format level marker, which locks older releases out of a data directory, is not durable",
     make: () => levelMarkerUnsaved,
     profile: "crashes",
+    profileChanges: { upgrades: true },
     breaks: "no release receives a format level that it cannot read",
   },
   {
     name: "coordinator-ahead",
     what: "the coordinator sends rows of a new format level to a shard that has not reached it",
     make: () => coordinatorAhead,
-    profile: "upgrade",
+    profile: "last-upgrade",
     workloads: ["transactions"],
     commandNames: ["set"],
     breaks: "the coordinator uses only shards of its own format level",
@@ -50,6 +51,7 @@ export const levelBugs: readonly Bug[] = [
     what: "a replica applies entries at its node's format level instead of its shard's",
     make: () => levelOfNode,
     profile: "crashes",
+    profileChanges: { upgrades: true },
     breaks: "no release receives a format level that it cannot read",
   },
 ];

@@ -1,20 +1,8 @@
 import { Balancer, Spread, Surplus } from "sherd/core/replication/cluster";
 import { ClockVotes } from "sherd/core/replication/leadership";
 import { GROWTH, MACHINES, REPLICA_COUNT } from "../machines/index.ts";
-import type { Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
-
-const announcesOnce: Sabotage = {
-  node(node) {
-    const { mapChanges, map } = node.components;
-    const retry = mapChanges.retry.bind(mapChanges);
-    mapChanges.retry = () => {
-      if (!map.isCurrent) retry();
-    };
-    return node;
-  },
-};
 
 const sharedMachineBugs: readonly Bug[] = withProfile(MACHINES, [
   {
@@ -34,12 +22,6 @@ const sharedMachineBugs: readonly Bug[] = withProfile(MACHINES, [
     what: "a new shard gets two voters on one machine while another is down",
     make: () => patched(Spread, () => ({ allows: () => true })),
     breaks: "no machine gets a second voter",
-  },
-  {
-    name: "machine-announced-only-at-start",
-    what: "running nodes do not declare their machines after an upgrade, so nothing is repaired",
-    make: () => announcesOnce,
-    breaks: "replicas converge to the planned placement",
   },
 ]);
 

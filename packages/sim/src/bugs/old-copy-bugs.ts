@@ -23,7 +23,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "a node goes on although a heartbeat shows that it has lost acknowledged entries",
     make: () => ignoring("forgotten"),
     profile: OLD_COPY,
-    situation: "the leader is quiescent, before the upgrade",
+    situation: "only a heartbeat shows the lost entries",
     breaks: "an old copy is refused",
   },
   {
@@ -39,7 +39,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "entries with the same index and term are assumed to be equal after a vote was forgotten",
     make: () => ignoring("compare"),
     profile: OLD_COPY,
-    situation: "the same term has a second leader with a longer log, before the upgrade",
+    situation: "only the entries show the second leader of a term",
     breaks: "a split is reported",
   },
   {

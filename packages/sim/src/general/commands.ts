@@ -1,4 +1,4 @@
-import { LEVEL_NEWEST, type Level, META_GROUP, rulesAt, type Slot } from "sherd/core/base";
+import { META_GROUP, type Slot } from "sherd/core/base";
 import {
   checkAborts,
   checkFaultFreeLiveness,
@@ -75,12 +75,11 @@ export class CommandWorkload implements Workload {
   readonly #modelled: ModelledClients;
   readonly #transactions: TransactionClients | undefined;
   readonly #movingKeys: MovingKeyClients | undefined;
-  readonly #firstLevel: Level;
   readonly #foreignKeys: () => Iterable<string>;
   #history: readonly Operation[] = [];
 
   /** `foreignKeys` returns the keys that other workloads have used in database 0. */
-  constructor(stage: Stage, options: RunOptions, firstLevel: Level, foreignKeys: () => Iterable<string>) {
+  constructor(stage: Stage, options: RunOptions, foreignKeys: () => Iterable<string>) {
     const { world, hosts, profile, cluster } = stage;
     const [{ recorder }, { workloads }] = [cluster, options];
     const commandNames = fuzzedCommandsOf(options);
@@ -88,7 +87,6 @@ export class CommandWorkload implements Workload {
     this.#options = options;
     this.#world = world;
     this.#recorder = recorder;
-    this.#firstLevel = firstLevel;
     this.#foreignKeys = foreignKeys;
     this.#movingKeys = this.#movingKeyClients();
     const mayFlush = !hasTransactions(profile, options) && this.#movingKeys === undefined && !profile.archive;
@@ -156,14 +154,14 @@ export class CommandWorkload implements Workload {
     const { steps } = this.#options;
     if (this.#recorder.operations < steps) return false;
     // The other clients could use up all steps before a new cluster has created its coordinator.
-    const mayWait = this.#firstLevel === LEVEL_NEWEST && this.#world.nowMs < TRANSACTIONS_WAIT_MS;
+    const mayWait = this.#world.nowMs < TRANSACTIONS_WAIT_MS;
     return !mayWait || (this.#transactions?.completed ?? steps) >= steps * TRANSACTION_STEPS_MIN;
   }
 
   start(): void {
     const moving = this.#movingKeys;
     moving?.start();
-    if (moving !== undefined && this.#options.profile === "moves" && this.#firstLevel === LEVEL_NEWEST)
+    if (moving !== undefined && this.#options.profile === "moves")
       this.#world.run(EARLY_MS_MAX, () => moving.handovers >= EARLY_HANDOVERS);
     for (const client of this.#clients) client.start();
     this.#modelled.start();
@@ -209,11 +207,9 @@ export class CommandWorkload implements Workload {
     return history.slice(Math.max(0, first - HISTORY_BEFORE), first + HISTORY_AFTER);
   }
 
-  /** The time by which all groups of the new cluster had elected a leader. An upgrade may add the coordinator later. */
+  /** The time by which all groups of the new cluster had elected a leader. */
   get #startedMs(): number {
-    const coordinator = rulesAt(this.#firstLevel).hasCoordinator
-      ? this.#stage.hosts[0]?.node?.map.coordinator
-      : undefined;
+    const coordinator = this.#stage.hosts[0]?.node?.map.coordinator;
     const groups = [
       META_GROUP,
       coordinator ?? META_GROUP,

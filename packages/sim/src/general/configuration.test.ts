@@ -1,4 +1,4 @@
-import { LEVEL_NEWEST } from "sherd/core/base";
+import { LEVEL_NEWEST, LEVEL_SERVED_MIN } from "sherd/core/base";
 import { PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { SITUATIONS } from "../idle-workers/index.ts";
@@ -11,7 +11,7 @@ const seeds = (count: number): bigint[] => Array.from({ length: count }, (_, at)
 
 const runs = seeds(500).map((seed) => {
   const profile = drawProfile(new Random(seed).stream("profile"), "everything");
-  return { ...profile, ...configurationOf(new Random(seed), profile, { seed, steps: 1 }, false) };
+  return { ...profile, ...configurationOf(new Random(seed), profile, { seed, steps: 1 }) };
 });
 
 test("each workload meets each operator, size of cluster and kind of fault", () => {
@@ -39,8 +39,9 @@ test("most runs have the default preset, and some have the preset cluster", () =
   expect(shareOf(undefined)).toBeGreaterThan(0.1);
 });
 
-test("runs start at every format level", () => {
-  expect(new Set(runs.map(({ newDirectoryLevels }) => newDirectoryLevels.directoryLevel)).size).toBe(LEVEL_NEWEST);
+test("runs start with the last release or with this one", () => {
+  const levels = new Set(runs.map(({ newDirectoryLevels }) => newDirectoryLevels.directoryLevel));
+  expect(levels).toEqual(new Set([LEVEL_SERVED_MIN, LEVEL_NEWEST]));
 });
 
 test("everything gets half of a block of seeds, and each other profile one seed", () => {

@@ -1,4 +1,3 @@
-import { firstLevelOf, LEVEL_3, LEVEL_NEWEST } from "sherd/core/base";
 import {
   type ClusterMap,
   type ClusterSettings,
@@ -12,7 +11,7 @@ import { COPIES } from "../members.ts";
 import { makePlan } from "../plan.ts";
 import type { Profile } from "../profile.ts";
 import type { RunOptions } from "../run-options.ts";
-import { RollingUpgrade } from "../upgrade.ts";
+import { LAST_RELEASE_DIRECTORY } from "../upgrade.ts";
 import type { Random } from "../world/index.ts";
 
 /** The cluster of a profile that does not draw one. Every node has a replica of every group. */
@@ -22,6 +21,8 @@ export const USUAL_SIZE = { nodes: 3, shards: 2 } as const;
 const NODES = [1, 2, 3, 3, 3, 3, 3, 4, 4, 5, 5, 6] as const;
 const SHARDS = [1, 1, 1, 2, 2, 3, 5] as const;
 const REPLICAS = [1, 2, 3, 3, 3, 3, 3, 3, 5] as const;
+/** The share of runs that start with the last release, among those that may. */
+const UPGRADE_PROBABILITY = 0.25;
 
 /** The cluster with which a run starts. */
 export interface Configuration {
@@ -30,13 +31,7 @@ export interface Configuration {
   readonly changesMembers: boolean;
 }
 
-/** `needsNewest` says that some clients or operators would idle until an upgrade has ended. */
-export function configurationOf(
-  random: Random,
-  profile: Profile,
-  options: RunOptions,
-  needsNewest: boolean,
-): Configuration {
+export function configurationOf(random: Random, profile: Profile, options: RunOptions): Configuration {
   const plan = profile.drawsCluster
     ? drawPlan(random.stream("cluster"), profile, options)
     : makePlan(options.nodes ?? USUAL_SIZE.nodes, options.shards ?? USUAL_SIZE.shards);
@@ -45,10 +40,11 @@ export function configurationOf(
     changesMembers ||
     options.profile === "proxy" ||
     profile.eviction ||
-    options.startsNew === true ||
-    (needsNewest && profile.startsNew);
-  const newDirectoryLevels = drawLevels(random, profile, isNew);
-  const settings = drawSettings(random.stream("settings"), profile, options, newDirectoryLevels);
+    (profile.archive && !profile.drawsCluster) ||
+    options.startsNew === true;
+  const upgrades = profile.upgrades || (!isNew && random.stream("first level").chance(UPGRADE_PROBABILITY));
+  const newDirectoryLevels = upgrades ? LAST_RELEASE_DIRECTORY : NEW_DIRECTORY;
+  const settings = drawSettings(random.stream("settings"), profile, options);
   return {
     plan: settings === undefined ? plan : { ...plan, settings },
     newDirectoryLevels,
@@ -66,17 +62,6 @@ function drawPlan(random: Random, { members }: Profile, options: RunOptions): Cl
   return { ...plan, metaReplicas: plan.metaReplicas.slice(0, metaGroupSize(plan)) };
 }
 
-function drawLevels(random: Random, { upgradesFrom, drawsCluster, archive }: Profile, isNew: boolean): RecordedLevels {
-  if (upgradesFrom !== undefined) return RollingUpgrade.createdAt(upgradesFrom);
-  if (isNew || (archive && !drawsCluster)) return NEW_DIRECTORY;
-  const oldest = RollingUpgrade.drawDirectoryLevels(random);
-  const later = random.stream("later level");
-  if (drawsCluster && random.stream("new cluster").chance(0.3)) return NEW_DIRECTORY;
-  if (!drawsCluster || oldest === NEW_DIRECTORY || (!archive && later.chance(0.3))) return oldest;
-  const first = archive ? firstLevelOf("hasArchive") : LEVEL_3;
-  return RollingUpgrade.createdAt(first + later.below(LEVEL_NEWEST - first));
-}
-
 /**
  * Most clusters have the default preset. Undefined stands for the preset `cluster`. Operators change further settings during
  * the run: read leases, the order of pipelines, events and eviction.
@@ -85,14 +70,11 @@ function drawSettings(
   random: Random,
   { drawsCluster }: Profile,
   { workloads }: RunOptions,
-  levels: RecordedLevels,
 ): Partial<ClusterSettings> | undefined {
-  // Older releases cannot bootstrap from a map with settings.
-  if (levels.directoryLevel < firstLevelOf("storesNodeDefaults")) return undefined;
   // The runs of a deliberate bug contain only what the bug needs.
   if (!drawsCluster && workloads !== undefined) return undefined;
   if (random.chance(0.75)) return PRESET_SETTINGS.redis;
-  if (!drawsCluster || levels !== NEW_DIRECTORY || random.chance(0.4)) return undefined;
+  if (!drawsCluster || random.chance(0.4)) return undefined;
   return {
     respPortMode: random.pick(RESP_PORT_MODES),
     closeWhenCutOff: random.chance(0.3),

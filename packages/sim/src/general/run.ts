@@ -84,8 +84,7 @@ export class GeneralRun {
     });
     const { steps, sabotage, engine = profile.engine, onlyFaults: only } = options;
     const moves = hasMoves(profile, options);
-    const needsNewest = hasTransactions(profile, options) || moves || profile.leases || profile.search === "alone";
-    const configuration = configurationOf(world.random, profile, options, needsNewest);
+    const configuration = configurationOf(world.random, profile, options);
     const { plan, newDirectoryLevels, changesMembers } = configuration;
     const proxies = hasProxies(profile, options);
     const offersLanes = proxies && world.random.stream("offers lanes").chance(LANES_PROBABILITY);
@@ -107,13 +106,11 @@ export class GeneralRun {
     const addShard = (): void => this.#resharding?.addShard();
     const referee = refereeOf(cluster, profile);
     const stage = { world, cluster, profile, recovery, referee, steps, hosts, intactHosts, addShard };
-    const level = newDirectoryLevels.directoryLevel;
     this.#stage = stage;
 
     if (proxies) this.#proxies = new Proxies(stage, sabotage);
     const searches = profile.search && new SearchWorkload(stage, options.workloads);
-    if (profile.commands)
-      this.#commands = new CommandWorkload(stage, options, level, () => searches?.history.keys ?? []);
+    if (profile.commands) this.#commands = new CommandWorkload(stage, options, () => searches?.history.keys ?? []);
     this.#workloads = [
       this.#commands ?? [],
       profile.eviction ? new EvictionWorkload(stage) : [],
@@ -127,7 +124,8 @@ export class GeneralRun {
       this.#members = new Members(world, cluster.hosts, cluster.spares, profile.rivals, profile.corruptsMember);
     if (moves)
       this.#resharding = new Resharding(world, cluster.handovers, intactHosts, this.#workloads[0]?.favouriteSlot);
-    if (level < LEVEL_NEWEST) this.#upgrade = new RollingUpgrade(world, hosts, !profile.isFaultFree, level);
+    if (newDirectoryLevels.directoryLevel < LEVEL_NEWEST)
+      this.#upgrade = new RollingUpgrade(world, hosts, !profile.isFaultFree);
     if (profile.leases) this.#leases = new LeaseOperator(world, hosts);
     if (options.workloads?.includes("availability") !== false)
       this.#availability = new AvailabilityCheck(cluster, intactHosts);
@@ -202,7 +200,7 @@ export class GeneralRun {
   get #hasDoneEnough(): boolean {
     const { world, profile } = this.#stage;
     if (world.nowMs < profile.faultsMsMin || !this.#workloads.every(({ hasDoneEnough }) => hasDoneEnough)) return false;
-    return profile.upgradesFrom === undefined || this.#upgrade?.hasTakenEffect !== false;
+    return !profile.upgrades || this.#upgrade?.hasTakenEffect !== false;
   }
 
   #recover(): void {

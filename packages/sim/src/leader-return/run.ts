@@ -1,10 +1,9 @@
-import { firstLevelOf, type GroupId, LEVEL_NEWEST, META_GROUP } from "sherd/core/base";
-import { NEW_DIRECTORY, placementsOf } from "sherd/core/replication/cluster";
+import { type GroupId, META_GROUP } from "sherd/core/base";
+import { placementsOf } from "sherd/core/replication/cluster";
 import { finishLoads, Load } from "../faulty-disks/index.ts";
 import { Harness, KIB, NO_COMPARISON, situationOf } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
-import { RollingUpgrade } from "../upgrade.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
 export const LEADER_RETURN = "leader-return";
@@ -15,12 +14,10 @@ export const SITUATIONS = [
   "the node lags",
   "the node crashes again",
   "the peers shut down",
-  "the peers run an older release",
   "the node was the Sentinel master",
 ] as const;
 type Situation = (typeof SITUATIONS)[number];
 
-const OLDER_LEVEL = firstLevelOf("pacesLeaderReturn") - 1;
 /** Transfers that start together end within this time of each other. */
 const GAP_MS_MIN = 25;
 const IN_TIME = "leaderships return in bounded time";
@@ -38,8 +35,6 @@ class Run extends Harness {
   readonly #due: readonly GroupId[];
 
   constructor(world: World, { nodes, shards, sabotage }: DriverOptions) {
-    const situation = situationOf(world, SITUATIONS);
-    const isMixed = situation === "the peers run an older release";
     super(world, {
       nodes: Math.max(3, nodes),
       shards: Math.max(shards, 3 * Math.max(3, nodes)),
@@ -47,15 +42,11 @@ class Run extends Harness {
       comparison: NO_COMPARISON,
       log: { segmentBytes: 4096 * KIB },
       sizes: { store: { cacheBytesMax: 16 * KIB, memtableBytesMax: 128 * KIB, flushBytes: 32 * KIB } },
-      newDirectoryLevels: isMixed ? RollingUpgrade.createdAt(OLDER_LEVEL) : NEW_DIRECTORY,
     });
-    this.#situation = situation;
+    this.#situation = situationOf(world, SITUATIONS);
     const { hosts, plan } = this.cluster;
-    for (const host of hosts) {
-      // The disk monitor would keep the leaders from a lagging node by itself.
-      host.monitorsDisk = false;
-      if (isMixed) host.releaseLevel = OLDER_LEVEL;
-    }
+    // The disk monitor would keep the leaders from a lagging node by itself.
+    for (const host of hosts) host.monitorsDisk = false;
     const masters = hosts.filter(({ info }) => info.id === plan.metaReplicas[0]?.node);
     this.#victim = this.#random.pick(this.#situation === "the node was the Sentinel master" ? masters : hosts);
     this.#peers = this.others(this.#victim);
@@ -101,7 +92,6 @@ class Run extends Harness {
       for (const { node, process } of this.#peers) process?.run(() => node?.components.leadership.transferAll());
       this.#await("the transfers of a shutdown", 500, () => this.#hasAll());
     },
-    "the peers run an older release": () => this.#await("all transfers", 10_000, () => this.#hasAll()),
     "the node was the Sentinel master": () => {
       const master = this.#peers.map(({ node }) => node?.replicaOf(META_GROUP)).find((replica) => replica?.leads);
       const term = master?.term;
@@ -117,7 +107,6 @@ class Run extends Harness {
     const victim = this.#victim;
     victim.process?.crash(this.#random.pick(["process", "power"] as const));
     this.runFor(this.#random.between(4_000, 5_000));
-    victim.releaseLevel = LEVEL_NEWEST;
     victim.start();
     this.#await("the start", 5_000, () => victim.node !== undefined);
   }

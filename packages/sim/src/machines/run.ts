@@ -1,4 +1,4 @@
-import { firstLevelOf, LEVEL_NEWEST, type NodeId, replicaId } from "sherd/core/base";
+import { type NodeId, replicaId } from "sherd/core/base";
 import type { ChangeMembers } from "sherd/core/node";
 import {
   admitNode,
@@ -7,7 +7,6 @@ import {
   emptyMap,
   MOVES_PER_NODE_MAX,
   metaGroupSize,
-  NEW_DIRECTORY,
   placeGroups,
   planCopysets,
   replaceAfter,
@@ -23,7 +22,6 @@ import { makePlan } from "../plan.ts";
 import { drawProfile } from "../profile.ts";
 import { compareReplicas } from "../replica-states.ts";
 import type { DriverOptions } from "../run-options.ts";
-import { RollingUpgrade } from "../upgrade.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { PlacementChecker } from "./placement-checker.ts";
 
@@ -32,11 +30,10 @@ export const GROWTH = "growth";
 export const REPLICA_COUNT = "replica-count";
 
 /** Consecutive seeds play these in turn, from seed 1 on. */
-export const SITUATIONS = ["clock", "loss", "reshard", "upgrade", "long outage", "removal"] as const;
+export const SITUATIONS = ["clock", "loss", "reshard", "repair", "long outage", "removal"] as const;
 /** Each letter is the machine of one node. The layout changes after every round of situations. */
 const LAYOUTS = ["aaabc", "aaabbbccc", "aabbcc", "aabbcd"] as const;
 const NEW_MACHINE = "z";
-const OLD_LEVEL = firstLevelOf("hasMachines") - 1;
 const SHARDS = 2;
 /** If all of these moved at once, one of the three new nodes would exceed its limit. */
 const GROWTH_SHARDS = 3 * MOVES_PER_NODE_MAX + 4;
@@ -93,14 +90,12 @@ class Run extends Harness {
     const spares = grows ? machines : [NEW_MACHINE, NEW_MACHINE, NEW_MACHINE];
     const profile = drawProfile(world.random.stream("profile"), MACHINES);
     const chosen = situation ?? (SITUATIONS[turn % SITUATIONS.length] as Situation);
-    const isOld = chosen === "upgrade";
     const setup: Setup = {
       nodes: machines.length,
       shards,
       spares: spares.length,
-      plan: isOld ? oldPlan(machines, shards) : newPlan(machines, shards),
+      plan: chosen === "repair" ? oldPlan(machines, shards) : newPlan(machines, shards),
       machines: [...machines, ...spares],
-      newDirectoryLevels: isOld ? RollingUpgrade.createdAt(OLD_LEVEL) : NEW_DIRECTORY,
       sabotage,
       comparison: COMPARISON_LIMITS,
       engine: engine ?? profile.engine,
@@ -110,10 +105,7 @@ class Run extends Harness {
     super(world, setup, PATIENCE);
     this.#situation = chosen;
     const all = [...this.hosts, ...this.cluster.spares];
-    for (const host of all) {
-      host.setClockRate(1);
-      if (isOld) host.releaseLevel = OLD_LEVEL;
-    }
+    for (const host of all) host.setClockRate(1);
     this.#placement = new PlacementChecker(all, this.cluster.plan);
     this.#clients = new Appenders(world, this.hosts);
     this.#operator = new Operator(world, this.#random, () => this.hosts);
@@ -154,7 +146,8 @@ class Run extends Harness {
       this.#awaitDeparture(lost);
     },
     reshard: () => this.#outage(this.#pickMachine(), (others) => this.#addShard(this.#random.pick(others))),
-    upgrade: () => this.#upgrade(),
+    // The plan knows no machines, so replicas must move apart once the nodes have declared theirs.
+    repair: () => {},
     "long outage": () => {
       this.#order("heal automatically", (draft) => replaceAfter(draft, REPLACE_AFTER_MS));
       this.#outage(this.#pickMachine(), () => this.#pause(REPLACE_AFTER_MS + REACTION_MS));
@@ -241,17 +234,6 @@ class Run extends Harness {
     if (misled !== undefined)
       throw new Violation("one machine cannot set the time", `${misled.name} follows the clock of machine a`);
     for (const { clocks } of wrong) clocks.wallOffsetMs -= DAY_MS;
-  }
-
-  #upgrade(): void {
-    for (const host of this.hosts) {
-      host.releaseLevel = LEVEL_NEWEST;
-      this.#restart([host]);
-    }
-    if ([...this.#placement.map.nodes.values()].some(({ machine }) => machine !== undefined))
-      throw new Violation("no release receives a format level that it cannot read", "the map has machines too early");
-    const upgrade = new RollingUpgrade(this.world, this.hosts, false);
-    this.#until("the upgrade", () => upgrade.ask(this.#random.pick(this.hosts), []));
   }
 
   #addShard({ node, process }: SimHost): void {

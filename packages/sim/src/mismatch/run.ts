@@ -1,9 +1,9 @@
-import { firstLevelOf, groupId, latin1, latin1Bytes, utf8 } from "sherd/core/base";
+import { groupId, latin1, latin1Bytes, utf8 } from "sherd/core/base";
 import type { Engine } from "sherd/core/env";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import type { CheckProgress } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
-import { comparisonOf, type Mismatch, NEW_DIRECTORY, requestCheck } from "sherd/core/replication/cluster";
+import { comparisonOf, type Mismatch, requestCheck } from "sherd/core/replication/cluster";
 import type { Replica } from "sherd/core/replication/replica";
 import { drawEngine, Harness, KIB, type Setup } from "../harness.ts";
 import { reliableNetwork } from "../network/index.ts";
@@ -14,7 +14,6 @@ import { type Random, Violation, type World } from "../world/index.ts";
 
 const SHARD = groupId(1);
 const PATIENCE = { msMax: 60_000, pollMs: 20 };
-const OLD_LEVEL = firstLevelOf("comparesHistories") - 1;
 
 export const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
 
@@ -32,17 +31,9 @@ export class MismatchRun extends Harness {
   readonly flipsBit: Set<string> = new Set();
   operations = 0;
 
-  constructor(
-    world: World,
-    { engine = drawEngine(world), sabotage }: DriverOptions,
-    nodes: number,
-    isBeforeUpgrade = false,
-  ) {
+  constructor(world: World, { engine = drawEngine(world), sabotage }: DriverOptions, nodes: number) {
     const setup: Setup = {
       nodes,
-      ...(isBeforeUpgrade && {
-        newDirectoryLevels: { ...NEW_DIRECTORY, directoryLevel: OLD_LEVEL, createdLevel: OLD_LEVEL },
-      }),
       watch: () => NO_CHECKS,
       mayDiffer: true,
       comparison: {

@@ -1,8 +1,8 @@
-import { LEVEL_NEWEST } from "sherd/core/base";
 import { acknowledgeMismatches } from "sherd/core/replication/cluster";
 import { namedSituation } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
+import { suspendHistories } from "../without-histories.ts";
 import type { World } from "../world/index.ts";
 import { expectEqual, MismatchRun, replicaOn } from "./run.ts";
 
@@ -11,9 +11,9 @@ export const MISMATCH = "mismatch";
 interface Situation {
   readonly what: string;
   readonly nodes?: number;
-  /** The cluster begins at the last level that does not store the histories of its logs. */
-  readonly isBeforeUpgrade?: true;
-  readonly play: (run: MismatchRun) => void;
+  /** The cluster begins without the histories of its logs. */
+  readonly lacksHistories?: true;
+  readonly play: (run: MismatchRun, resumeHistories: () => void) => void;
 }
 
 /** A seed selects the situation whose position is its remainder. */
@@ -31,7 +31,7 @@ export const MISMATCH_SITUATIONS: readonly Situation[] = [
   { what: "a wrong checksum is repaired, unless most replicas have one", play: wrongChecksums },
   {
     what: "a partial history prevents a rebuild until a check has passed",
-    isBeforeUpgrade: true,
+    lacksHistories: true,
     play: partialHistory,
   },
 ];
@@ -40,13 +40,18 @@ export const MISMATCH_SITUATIONS: readonly Situation[] = [
 export function playMismatch(world: World, options: DriverOptions): number {
   const {
     nodes = 3,
-    isBeforeUpgrade,
+    lacksHistories,
     play,
   } = namedSituation(options, MISMATCH_SITUATIONS, ({ what }) => what) ??
   (MISMATCH_SITUATIONS[Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))] as Situation);
-  const run = new MismatchRun(world, options, nodes, isBeforeUpgrade);
-  play(run);
-  return run.operations;
+  const resumeHistories = lacksHistories ? suspendHistories() : () => {};
+  try {
+    const run = new MismatchRun(world, options, nodes);
+    play(run, resumeHistories);
+    return run.operations;
+  } finally {
+    resumeHistories();
+  }
 }
 
 const SUM = 'key "sum" in database 0';
@@ -227,17 +232,14 @@ function wrongChecksums(run: MismatchRun): void {
   expectEqual("nothing changes without a majority", [idsOf(run), run.mismatches[1]?.outcome], [ids, "undecided"]);
 }
 
-function partialHistory(run: MismatchRun): void {
+function partialHistory(run: MismatchRun, resumeHistories: () => void): void {
   const restartFromRows = (): void => {
     run.flush();
     run.restart(...run.hosts);
     run.awaitHealthy();
   };
   restartFromRows();
-  run.leader.process?.run(() => run.leader.node?.finishUpgrade([]));
-  run.waitUntil("the upgrade ends", () =>
-    run.hosts.every((host) => replicaOn(host)?.stateMachine.level === LEVEL_NEWEST),
-  );
+  resumeHistories();
   const [wrong] = run.followers;
   const ids = idsOf(run);
   add25(run, wrong);

@@ -3,14 +3,14 @@
  * is down, while nodes crash and links break. It must get nothing, and every real member must get in.
  */
 
-import { firstLevelOf, META_GROUP } from "sherd/core/base";
+import { META_GROUP } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import type { UserInfo } from "sherd/core/replication/cluster";
 import { Harness, NO_COMPARISON, namedSituation, situationOf } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import { drawNetwork } from "../profile-faults.ts";
 import type { DriverOptions } from "../run-options.ts";
-import { RollingUpgrade } from "../upgrade.ts";
+import { LAST_RELEASE_DIRECTORY, RollingUpgrade } from "../upgrade.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { type Disguise, Stranger } from "./stranger.ts";
 
@@ -19,7 +19,6 @@ export const PEER_SECRET = "peer-secret";
 const KEPT_OUT = "a stranger gets nothing from a cluster with a password";
 const GETS_IN = "every member gets the cluster's secret";
 const USERS: readonly UserInfo[] = [{ name: "default", rules: `on #${"ab".repeat(32)} ~* &* +@all` }];
-const LAST_OPEN_LEVEL = firstLevelOf("hasPeerSecret") - 1;
 const FAULTS = 4;
 
 interface Situation {
@@ -53,7 +52,7 @@ class PeerSecretRun extends Harness {
 
   constructor(world: World, { engine, sabotage }: DriverOptions, { isUpgraded }: Situation) {
     const network = drawNetwork(world.random.stream("network kind"), "any");
-    const newDirectoryLevels = isUpgraded && RollingUpgrade.createdAt(LAST_OPEN_LEVEL);
+    const newDirectoryLevels = isUpgraded && LAST_RELEASE_DIRECTORY;
     const setup = { spares: 1, network, newDirectoryLevels, comparison: NO_COMPARISON, engine, sabotage };
     super(world, setup, { msMax: 30_000, pollMs: 20, invariant: GETS_IN });
   }

@@ -2,7 +2,6 @@ import { CLIENT_SESSION_LIMITS } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 import { SearchScenario } from "../testing/search-scenario.ts";
-import { RollingUpgrade } from "../upgrade.ts";
 
 function start(shards = 1, settings = {}, options = {}) {
   const run = new ProxyScenario(new ProxiedSite(shards, settings), options);
@@ -147,12 +146,6 @@ test.each([["FLUSHDB"], ["SWAPDB 0 1"], ["FLUSHALL"]])("%s is not run again over
   wire.break();
   expect(client.take(1)).toEqual(["OK"]);
   expect(client.ask("GET later")).toEqual(["1"]);
-});
-
-test("below level 3, a round's FLUSHALL asks for the upgrade, and a transaction's is refused", () => {
-  const run = new SearchScenario({ cluster: { newDirectoryLevels: RollingUpgrade.createdAt(2) } });
-  expect(run.ask("SHERD.ROUND", "FLUSHALL")).toMatch(/^-ERR SHERD_LEVEL_NOT_YET: .* `sherd cluster upgrade`/);
-  expect(run.ask("MULTI", "FLUSHALL")).toBe("-ERR Command not allowed inside a transaction");
 });
 
 test("FUNCTION LOAD gets its first reply, although the library exists by then", () => {

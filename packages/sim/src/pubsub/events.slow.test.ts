@@ -1,5 +1,5 @@
 /** Scripted cases of the promise that a connected subscriber misses no keyspace notification. */
-import { firstLevelOf, latin1Bytes } from "sherd/core/base";
+import { latin1Bytes } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import { KeyEvents, slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf } from "sherd/core/replication/cluster";
@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOptions } from "../cluster.ts";
 import type { SimHost } from "../node/index.ts";
 import { intercept, kill, start } from "../testing/pubsub-scenario.ts";
-import { RollingUpgrade } from "../upgrade.ts";
+import { LAST_RELEASE_DIRECTORY } from "../upgrade.ts";
 
 function startWith(setting: string, options: Partial<ClusterOptions> = {}) {
   const run = start(options);
@@ -295,7 +295,7 @@ describe("keymiss, which is in no log,", () => {
 
 test("until the upgrade from level 9 is finished, nodes send what that release does, and its end closes nobody", () => {
   const { scenario, cluster, leader, second, third, open, listen } = startWith("EA", {
-    newDirectoryLevels: RollingUpgrade.createdAt(firstLevelOf("checksKeyEvents") - 1),
+    newDirectoryLevels: LAST_RELEASE_DIRECTORY,
   });
   const spies = cluster.hosts.map(({ node }) => vi.spyOn(node!.components.pubsub.events, "receive"));
   const [listener, client] = [listen(third), open(second)];

@@ -1,10 +1,10 @@
 /** Scripted cases of the promise that a connected subscriber misses no acknowledged message. */
-import { LEVEL_7, latin1Bytes } from "sherd/core/base";
+import { latin1Bytes } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, RESP_PORT_MODES } from "sherd/core/replication/cluster";
 import { describe, expect, test, vi } from "vitest";
 import { type Command, intercept, kill, start } from "../testing/pubsub-scenario.ts";
-import { RollingUpgrade } from "../upgrade.ts";
+import { LAST_RELEASE_DIRECTORY } from "../upgrade.ts";
 
 /** The keys `a` and `b` are in different shards. */
 const script = (text: string, ...keys: string[]): string[] => [
@@ -250,31 +250,9 @@ test.each(RESP_PORT_MODES)("the mode %s decides only which subscribers PUBLISH c
   for (const each of subscribers) expect(each.take(2)).toEqual(["1", "2"]);
 });
 
-test("until the upgrade from level 7 is finished, nodes send and log what that release does", () => {
-  const { scenario, cluster, leader, second, third, open, subscribe } = start({
-    shards: 2,
-    newDirectoryLevels: RollingUpgrade.createdAt(LEVEL_7),
-  });
-  const spies = cluster.hosts.map(({ node }) => vi.spyOn(node!.components.pubsub, "receive"));
-  const [subscriber, client] = [subscribe(third), open(second)];
-  const publishAll = (): string[] => {
-    client.ask("PUBLISH c 1", script("2", "a"));
-    client.ask(script("3", "a", "b"), "MULTI", "PUBLISH c 4", "EXEC");
-    scenario.runFor(11_000);
-    return subscriber.replies.splice(0).toSorted();
-  };
-  const countRows = () => [...leader.node!.replicas()].filter(({ stateMachine }) => stateMachine.lastMessage).length;
-  expect(publishAll()).toEqual(["1", "2", "3", "4"]);
-  for (const spy of spies) expect(spy).not.toHaveBeenCalled();
-  expect(countRows()).toBe(0);
-  leader.process?.run(() => expect(leader.node?.finishUpgrade([])).toBeUndefined());
-  scenario.runFor(5_000);
-  expect([publishAll(), subscriber.isClosed, countRows()]).toEqual([["1", "2", "3", "4"], false, 2]);
-});
-
-test("publishing goes on if a node fails just as the upgrade from level 7 is finished", () => {
+test("publishing goes on if a node fails just as an upgrade is finished", () => {
   const { scenario, leader, second, third, open, subscribe } = start({
-    newDirectoryLevels: RollingUpgrade.createdAt(LEVEL_7),
+    newDirectoryLevels: LAST_RELEASE_DIRECTORY,
   });
   const [subscriber, client] = [subscribe(leader), open(second)];
   leader.process?.run(() => expect(leader.node?.finishUpgrade([])).toBeUndefined());

@@ -58,7 +58,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "snapshot-closed-during-upgrade",
     what: "a client closes a snapshot while a shard is behind the coordinator's format level",
-    run: { profile: "upgrade", workloads: ["transactions"] },
+    run: { profile: "last-upgrade", workloads: ["transactions"] },
     timing: upgradeDuringSnapshot,
     reaches: ["upgrade: snapshot renewed or closed at another level"],
   },

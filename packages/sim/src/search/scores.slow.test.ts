@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { SearchScenario } from "../testing/search-scenario.ts";
-import { RollingUpgrade } from "../upgrade.ts";
 
 const CREATE = "FT.CREATE i PREFIX 1 d: SCORE 0.5 SCORE_FIELD rank SCHEMA x TEXT";
 const RANKED = "FT.SEARCH i * NOCONTENT WITHSCORES";
@@ -67,12 +66,6 @@ test("a whole hash lacks its score field, which RETURN and expressions can still
   expect(run.ask("FT.SEARCH i * RETURN 1 rank")).toBe("[1 d:0 [rank 2]]");
   expect(run.ask("FT.AGGREGATE i * ADDSCORES LOAD *")).toBe("[1 [__score 2 x red]]");
   expect(run.ask("FT.AGGREGATE i * LOAD * GROUPBY 0 REDUCE SUM 1 @rank AS sum")).toBe("[1 [sum 2]]");
-});
-
-test("SCORE_FIELD is refused until the upgrade from 0.9.0 is finished, because that release cannot read it", () => {
-  const run = new SearchScenario({ cluster: { newDirectoryLevels: RollingUpgrade.createdAt(8) } });
-  expect(run.ask(CREATE)).toMatch(/^-ERR SHERD_LEVEL_NOT_YET.*SCORE_FIELD/);
-  expect(run.ask("FT.CREATE i SCORE 0.5 SCHEMA x TEXT")).toBe("OK");
 });
 
 test("RETURN gives a JSON null, and leaves out a missing member", () => {

@@ -6,7 +6,6 @@ import { FINISH } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { showReply } from "../checkers/model/index.ts";
 import { CREATE, SearchScenario } from "../testing/search-scenario.ts";
-import { RollingUpgrade } from "../upgrade.ts";
 
 const logTimeOf = (run: SearchScenario): number => run.host.node!.replicaOf(run.group)!.stateMachine.applied.logTimeMs;
 
@@ -124,12 +123,6 @@ test("a search gets its view although new marks arrive during every round", () =
   for (let write = 0; write < 500 && search.replies.length < 2; write += 1) run.ask(`HSET d:1 n ${write}`);
   expect(search.replies).toEqual([0, [1, "d:0"]]);
   expect(run.countOf("index: applying paused for a view")).toBe(1);
-});
-
-test("FT.CREATE is refused below format level 8", () => {
-  const run = new SearchScenario({ cluster: { newDirectoryLevels: RollingUpgrade.createdAt(7) } });
-  expect(run.ask(CREATE)).toMatch(/^-ERR SHERD_LEVEL_NOT_YET/);
-  expect(run.indexesOn().statuses).toEqual([]);
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import { firstLevelOf, index } from "sherd/core/base";
+import { index } from "sherd/core/base";
 import { KIB, namedSituation, situationOf } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
@@ -130,11 +130,6 @@ export const SITUATIONS: readonly Situation[] = [
       const [bytes, roomBytes] = [outrun(stage, laggard), laggard.node?.log.room.backlogBytesMax ?? 0];
       if (bytes > roomBytes / 2) throw new Violation(INVARIANTS.room, `the clients have written ${bytes} bytes ahead`);
     },
-  },
-  {
-    name: "the last release must be able to load the backlog",
-    level: firstLevelOf("keepsLongBacklogs") - 1,
-    play: (stage) => expectWithin(outrun(stage, stage.followers[0]), USUAL_WAL_BYTES),
   },
 ];
 

@@ -1,4 +1,4 @@
-import { assert, type GroupId, groupId, type Level } from "sherd/core/base";
+import { assert, type GroupId, groupId } from "sherd/core/base";
 import type { Replica } from "sherd/core/replication/replica";
 import type { LogOptions } from "sherd/core/storage/wal";
 import { drawEngine, Harness, KIB } from "../harness.ts";
@@ -26,8 +26,6 @@ const HELD_BYTES_MAX: number = USUAL_WAL_BYTES / 4;
 
 export interface StageOptions {
   readonly log?: LogOptions;
-  /** The level of the data directories, if an older release has created them. */
-  readonly level?: Level;
 }
 
 /** The time of a client's last successful write, and its longest wait for one. */
@@ -45,7 +43,7 @@ export class Stage extends Harness {
   #isWriting = true;
   readonly #clients: Map<SimHost, Client> = new Map();
 
-  constructor(world: World, sabotage: Sabotage | undefined, { log, level }: StageOptions) {
+  constructor(world: World, sabotage: Sabotage | undefined, { log }: StageOptions) {
     super(world, {
       sabotage,
       engine: drawEngine(world),
@@ -56,8 +54,6 @@ export class Stage extends Harness {
         absentBytesMax: 8_192 * KIB,
         ...log,
       },
-      newDirectoryLevels:
-        level === undefined ? undefined : { directoryLevel: level, minPeerLevel: level, deadNodes: [] },
     });
     this.cluster.start();
     this.repeatUntilDone("operator", [["select", "0"]], [["config", "set", "leaders-follow-traffic", "no"]]);
