@@ -35,7 +35,7 @@ test("an operator who reaches only one node sees all nodes and their links", asy
     survival: [{ survives: true }, {}],
   });
   const healthy = await status();
-  expect(nodeForMapChanges(healthy, () => true)?.name).toBe("node-2");
+  expect(nodeForMapChanges(healthy)?.name).toBe("node-2");
   await expect
     .poll(async () => (await get("/metrics")).text(), POLLING)
     .toMatch(/^sherd_peer_round_trip_seconds\{peer="node-3"\} \d/m);

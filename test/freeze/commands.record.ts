@@ -6,11 +6,18 @@ import { LAST_RELEASE } from "../harness/released.ts";
 type Command = Awaited<ReturnType<typeof loadProgram>>;
 
 const FILE = "packages/server/src/cli/testing/released-commands.txt";
-const HEADER = `# The commands and flags of release ${LAST_RELEASE} and all earlier ones, including hidden ones. A flag that ends with = takes a value.\n`;
+const HEADER = `# The commands and documented flags of release ${LAST_RELEASE}. A flag that ends with = takes a value.\n`;
+
+/** The manual also describes the hidden forms `--no-*` and `--tls-*` of other flags. */
+const isDocumented = ({ hidden, long = "" }: Command["options"][number]): boolean =>
+  !hidden || /^--no-|-tls-/.test(long);
 
 const linesBelow = (parent: Command, prefix = ""): string[] =>
   parent.commands.flatMap((command) => {
-    const flags = command.options.map(({ long, required }) => ` ${long}${required ? "=" : ""}`).join("");
+    const flags = command.options
+      .filter(isDocumented)
+      .map(({ long, required }) => ` ${long}${required ? "=" : ""}`)
+      .join("");
     return [command.name(), ...command.aliases()].flatMap((name) => [
       `${prefix}${name}:${flags}\n`,
       ...linesBelow(command, `${prefix}${name} `),

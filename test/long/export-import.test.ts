@@ -10,9 +10,10 @@ import { fileURLToPath } from "node:url";
 import { RespConnection } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
+import { KEY_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { redisVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { readStore, Store } from "../../packages/server/src/transfer/data/index.ts";
+import { UNSPLIT_STRING_BYTES_MAX } from "../../packages/server/src/transfer/data/limits.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { startRedis } from "../harness/redis.ts";
 import { eventually } from "../harness/wait.ts";
@@ -84,7 +85,7 @@ test.skipIf(redisVersion() === undefined)(
     const [one, two] = [await startRedis(), await startRedis()];
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, at) => at));
     const longKey = Buffer.alloc(KEY_BYTES_MAX, bytes);
-    const longValue = Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, bytes);
+    const longValue = Buffer.alloc(UNSPLIT_STRING_BYTES_MAX, bytes);
     const { connection } = one;
     await connection.call(["SET", bytes, bytes, "PXAT", `${EXPIRY_MS}`]);
     await connection.call(["SET", "", ""]);
@@ -108,7 +109,7 @@ test.skipIf(redisVersion() === undefined)(
     ]);
     const streamOf = (at: RespConnection): Promise<unknown> => Promise.all(looks.map((argv) => at.call(argv)));
     const stream = await streamOf(connection);
-    await connection.call(["SET", "longer", Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX + 1)]);
+    await connection.call(["SET", "longer", Buffer.alloc(UNSPLIT_STRING_BYTES_MAX + 1)]);
 
     const taken = await sherd("copy", "--from", `127.0.0.1:${one.port}`, "--to", `127.0.0.1:${port}`);
     expect(taken.output).toContain("copied 7 keys");
@@ -121,7 +122,7 @@ test.skipIf(redisVersion() === undefined)(
     expect(await sherd("import", file, "--port", `${two.port}`)).toMatchObject({ code: 0 });
     const back = two.connection;
     expect(await back.call(["DBSIZE"])).toBe(7);
-    expect(await back.call(["STRLEN", "longer"])).toBe(LEVEL_2_VALUE_BYTES_MAX + 1);
+    expect(await back.call(["STRLEN", "longer"])).toBe(UNSPLIT_STRING_BYTES_MAX + 1);
     // The idle time of a pending entry keeps growing.
     const withoutIdle = (value: unknown): unknown =>
       JSON.parse(JSON.stringify(value), (name, one) => (name === "2" && typeof one === "number" ? 0 : one));
@@ -145,7 +146,7 @@ test.skipIf(redisVersion() === undefined)(
     expect(await sherd("import", file, "--port", `${two.port}`, "--skip-existing")).toMatchObject({ code: 0 });
     expect(await back.call(["STRLEN", "long"])).toBe(7);
     expect(await sherd("import", file, "--port", `${two.port}`, "--replace")).toMatchObject({ code: 0 });
-    expect(await back.call(["STRLEN", "long"])).toBe(LEVEL_2_VALUE_BYTES_MAX - 1);
+    expect(await back.call(["STRLEN", "long"])).toBe(UNSPLIT_STRING_BYTES_MAX - 1);
   },
 );
 

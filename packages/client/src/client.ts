@@ -271,7 +271,7 @@ export class Client<V = string> implements AsyncDisposable {
    *
    * @returns The result of the last run of `body`.
    * @throws `Conflict` if every attempt until the timeout conflicts with another write.
-   * @throws `RangeError` if the keys are in different slots, and the cluster is below format level 3.
+   * @throws `RangeError` if the keys are in different slots, and the server requires one slot.
    * @throws Any error that `body` throws. Nothing is written in that case.
    * @example
    * ```ts
@@ -410,16 +410,6 @@ export class Client<V = string> implements AsyncDisposable {
   /** Closes the client immediately. Pending calls fail with the code SHERD_CLIENT_CLOSED. */
   destroy(): void {
     this.#requests.router.destroy();
-  }
-
-  /** @deprecated Use {@link Client.pendingCalls}. */
-  get waiting(): number {
-    return this.pendingCalls;
-  }
-
-  /** @deprecated Use {@link Client.waitForCapacity}. */
-  room(): Promise<void> {
-    return this.waitForCapacity();
   }
 
   /** Calls {@link Client.close} at the end of an `await using` block. */

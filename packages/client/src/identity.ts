@@ -25,22 +25,21 @@ const isForbidden = (reply: RespValue): reply is RespError =>
 const lacksTopology = (reply: RespValue): reply is RespError =>
   reply instanceof RespError && reply.message.startsWith("CLUSTERDOWN");
 
-/** Needs no permission and no quorum. Returns undefined for Redis, and for a release of sherd that lacks the field. */
-async function helloField(ask: Ask, name: "node_id" | "cluster_id", resp = 2): Promise<string | undefined> {
-  const reply = await ask(["HELLO", `${resp}`, "WITHPORTS"]);
+/** This command needs no permission and no quorum. */
+const hello = (resp = 2): string[] => ["HELLO", `${resp}`, "WITHPORTS"];
+
+/** Returns undefined for Redis. */
+function helloField(reply: RespValue, name: "node_id" | "cluster_id"): string | undefined {
   const items: readonly RespValue[] =
     reply instanceof RespMap ? reply.entries.flat() : Array.isArray(reply) ? reply : [];
   return text(items.find((_, at) => at % 2 === 1 && text(items[at - 1]) === name));
 }
 
-/** Checks that a RESP2 connection leads to one of these nodes of sherd. Up to 0.4.0, only INFO has a node's id. */
+/** Checks that a RESP2 connection leads to one of these nodes of sherd. */
 export async function checkSherdNode(ask: Ask, ids: readonly string[]): Promise<string | undefined> {
-  let id = await helloField(ask, "node_id");
-  if (id === undefined) {
-    const info = await ask(["INFO", "server"]);
-    if (info instanceof RespError) return unconfirmed(info);
-    id = /^run_id:(\w+)/m.exec(text(info) ?? "")?.[1];
-  }
+  const reply = await ask(hello());
+  if (reply instanceof RespError && reply.kind !== "ERR") return unconfirmed(reply);
+  const id = helloField(reply, "node_id");
   return id !== undefined && ids.includes(id) ? undefined : OTHER_SERVER;
 }
 
@@ -52,8 +51,8 @@ async function redisNodeId(ask: Ask): Promise<string | undefined> {
 
 /**
  * Recognizes the members of a sherd cluster or a Redis Cluster. The addresses that the user has named define the
- * cluster. Another server is a member if its slot map shares a node id with the latest known one. That works with every
- * release, and needs no permission beyond the one that routing needs.
+ * cluster. Another server is a member if its slot map shares a node id with the latest known one. That needs
+ * no permission beyond the one that routing needs.
  */
 export class ClusterIdentity {
   readonly #named: readonly Address[];
@@ -109,10 +108,10 @@ export class ClusterIdentity {
     return undefined;
   }
 
-  /** Redis and sherd before 0.6.0 show no id. The only evidence then is that both restrict the user alike. */
+  /** Redis shows no id. The only evidence then is that both restrict the user alike. */
   async #checkWithoutSlots(ask: Ask, refusal: RespError): Promise<string | undefined> {
-    const id = await helloField(ask, "cluster_id", this.#options.resp);
-    const expected = await helloField((command) => this.#askNamed(command), "cluster_id");
+    const id = helloField(await ask(hello(this.#options.resp)), "cluster_id");
+    const expected = helloField(await this.#askNamed(hello()), "cluster_id");
     if (id !== undefined && expected !== undefined) return id === expected ? undefined : OTHER_CLUSTER;
     const named = await this.#askNamed(CLUSTER_SLOTS);
     return isForbidden(named) && named.message === refusal.message ? undefined : unconfirmed(refusal);

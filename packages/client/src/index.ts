@@ -47,7 +47,6 @@ export {
   type RespConnectionOptions,
   type ResultHandler,
 } from "./connection.ts";
-export type { Answer, AnswerHandler, Ending } from "./deprecated.ts";
 export { ClientError, type ClientErrorCode, clientErrorCatalogue, type Outcome, UnconfirmedServer } from "./errors.ts";
 export type { JsonValue } from "./exact-json.ts";
 export type { Attributes, CallEnd, Hooks } from "./hooks.ts";

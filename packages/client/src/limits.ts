@@ -72,7 +72,7 @@ export const SESSION_WINDOW = 512;
 export const DEADLINE_CHECK_INTERVAL_MS = 50;
 /** If a call has had no reply for this long, the client refreshes the slot map, because the leader may have changed. */
 export const SLOW_CALL_MS = 1_000;
-/** How long the client writes without a session after a server refused to open one. An upgrade may finish meanwhile. */
+/** How long the client writes without a session after a server refused to open one. The user's rules may change meanwhile. */
 export const SESSIONLESS_MS = 60_000;
 /** How long `close` waits for the shards to close the client's sessions. Sessions that stay open expire later. */
 export const SESSION_CLOSE_TIMEOUT_MS = 500;

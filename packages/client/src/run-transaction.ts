@@ -9,7 +9,7 @@ import { Transaction } from "./transaction.ts";
 
 const UNWATCH: Args = ["UNWATCH"];
 const ONE_SLOT =
-  "Below format level 3, the keys of a transaction must be in one slot. Upgrade the cluster, or give them the same {hash tag}, as in {user:7}:name and {user:7}:mail.";
+  "This server needs the keys of a transaction in one slot. Give them the same {hash tag}, as in {user:7}:name and {user:7}:mail.";
 
 /** The call's options, with `timeoutMs` set to the remaining time. */
 type RemainingOptions = CallOptions & { readonly timeoutMs: number };

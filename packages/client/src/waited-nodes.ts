@@ -14,8 +14,8 @@ export class WaitedNodes {
   readonly #waits = new Map<RespConnection, number>();
   /** The names of the nodes that have not answered their latest ping. */
   readonly #pinged = new Set<string>();
-  /** The shared connections to nodes that lack SHERD.AWAIT. An upgrade closes them, so the node is then asked again. */
-  readonly #toOldNodes = new WeakSet<RespConnection>();
+  /** The shared connections to servers that lack SHERD.AWAIT, such as Redis. After a reconnection, it is tried again. */
+  readonly #withoutAwait = new WeakSet<RespConnection>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(router: Router) {
@@ -23,11 +23,11 @@ export class WaitedNodes {
   }
 
   lacksAwait(node: Address): boolean {
-    return this.#toOldNodes.has(this.#router.routes.directly(node));
+    return this.#withoutAwait.has(this.#router.routes.directly(node));
   }
 
   markLacksAwait(node: Address): void {
-    this.#toOldNodes.add(this.#router.routes.directly(node));
+    this.#withoutAwait.add(this.#router.routes.directly(node));
   }
 
   /** Destroys the connection if its node stops answering, until the returned function is called. */

@@ -9,7 +9,7 @@ import { type Args, closedError, type Router } from "./routing/index.ts";
 import { addressName } from "./slot-map.ts";
 import type { WaitedNodes } from "./waited-nodes.ts";
 
-/** `attempt` or `command` with the arguments to send, null at the command's timeout, or that the node is too old. */
+/** `attempt` or `command` with the arguments to send, null at the command's timeout, or that the server is not sherd. */
 type WaitResult = readonly Uint8Array[] | null | "unsupported";
 
 const AWAIT_UNKNOWN = /unknown command.*SHERD\.AWAIT/i;

@@ -28,17 +28,14 @@ const ASKING = encodeCommand(["ASKING"]);
  * MASTERDOWN during a failover.
  */
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([...RETRYABLE_ERRORS, "SESSIONFULL", "READONLY", "MASTERDOWN"]);
-/** During an upgrade, a write in a session can reach an older node that does not know sessions. This is its reply. */
-const SESSIONS_UNSUPPORTED = /unknown command.*SHERD\.ONCE/i;
 /** The reply to an EXEC whose MULTI reached a node that had just started, or a read-only one. It had no effect. */
 const EXEC_NOT_ACCEPTED = /^EXECABORT Transaction discarded because of: (LOADING|READONLY)/;
 
 /** sherd's READONLY lasts until an operator acts, and a fenced shard stores it as the reply to all retries. */
 const READ_ONLY_CLUSTER = "This cluster is read-only";
 
-const isTransient = ({ kind, message }: RespError, call: Call): boolean =>
-  ((TRANSIENT_ERRORS.has(kind) || EXEC_NOT_ACCEPTED.test(message)) && !message.includes(READ_ONLY_CLUSTER)) ||
-  (call.session !== undefined && SESSIONS_UNSUPPORTED.test(message));
+const isTransient = ({ kind, message }: RespError): boolean =>
+  (TRANSIENT_ERRORS.has(kind) || EXEC_NOT_ACCEPTED.test(message)) && !message.includes(READ_ONLY_CLUSTER);
 
 /** Combines the results of a command group into the first error or, if there is none, the last reply. */
 const groupResult = (results: readonly CommandResult[]): CommandResult =>
@@ -284,7 +281,7 @@ export class Shard implements CallOwner {
       if (isLatestAttempt) this.#handleRedirection(call, reply.message);
       return true;
     }
-    if (isTransient(reply, call)) {
+    if (isTransient(reply)) {
       if (isLatestAttempt) this.#retry(call, reply.message);
       return true;
     }

@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../core/base/index.ts";
+import { KEY_BYTES_MAX, MIB } from "../core/base/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { resolveCluster } from "./admin/address.ts";
 import { addJsonOption, type ReportOptions } from "./admin/report.ts";
@@ -51,6 +51,9 @@ interface BenchOptions extends ConnectionOptions, ReportOptions {
   readonly kills: number;
 }
 
+/** Every request in flight holds its value in memory. */
+const VALUE_BYTES_MAX = 8 * MIB;
+
 export function register(program: Command): void {
   addJsonOption(addConnectionOptions(program.command("bench"), "resp-or-grpc"))
     .description("measure throughput and latency, or failover time with --failover; existing keys are not touched")
@@ -78,7 +81,7 @@ export function register(program: Command): void {
       integerIn(0, LOADED_KEYS_MAX),
     )
     .addOption(rangeOption("--key-bytes <range>", "key length", KEY_BYTES_MIN, KEY_BYTES_MAX, { min: 30, max: 50 }))
-    .addOption(rangeOption("--value-bytes <range>", "value length", 0, LEVEL_2_VALUE_BYTES_MAX, { min: 60, max: 100 }))
+    .addOption(rangeOption("--value-bytes <range>", "value length", 0, VALUE_BYTES_MAX, { min: 60, max: 100 }))
     .option("--pipeline <number>", "number of operations that a worker sends at once", integerIn(1, PIPELINE_MAX), 1)
     .option(
       "--warmup <number>",

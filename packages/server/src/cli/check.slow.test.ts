@@ -51,16 +51,8 @@ test("--url names the store, and --json reports a success or the difference", as
   expect([passed.code, failed.code]).toEqual([0, 1]);
 });
 
-test("a correct store passes over gRPC, and the obsolete options are accepted", async () => {
-  const { code, out } = await check(
-    "--protocol",
-    "grpc",
-    "--port",
-    `${grpc.port}`,
-    "--resp-port",
-    "1",
-    "--assume-empty",
-  );
+test("a correct store passes over gRPC", async () => {
+  const { code, out } = await check("--protocol", "grpc", "--port", `${grpc.port}`);
   expect(out).toContain("ok: 400 replies");
   expect(code).toBe(0);
 });

@@ -40,9 +40,6 @@ export function register(program: Command): void {
         "instead, verify the values and the log in the data directory of a stopped node",
       ).conflicts("url"),
     )
-    // These two options have no effect. They are accepted so that existing scripts keep working.
-    .addOption(new Option("--resp-port <number>").argParser(parsePort).hideHelp())
-    .addOption(new Option("--assume-empty").hideHelp())
     .action((options: CheckOptions) => runSubcommand(() => run(options)));
 }
 

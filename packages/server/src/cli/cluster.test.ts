@@ -34,7 +34,8 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
             .toString()
             .split("\r\n")
             .filter((word) => /^[^*$]/.test(word));
-          if (argv[0] === "INFO") return void socket.write(`+run_id:${[...(map as ClusterMap).nodes.keys()][at]}\r\n`);
+          if (argv[0] === "HELLO")
+            return void socket.write(`*2\r\n+node_id\r\n+${[...(map as ClusterMap).nodes.keys()][at]}\r\n`);
           if (argv[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
           asked.push(argv.join(" "));
           if (reply === "+OK") level = LEVEL_NEWEST;

@@ -72,9 +72,7 @@ async function show(options: Options): Promise<ExitCode> {
   const lines = options.json === true ? events.map((event) => JSON.stringify(event)) : textOf(events);
   process.stdout.write(lines.map((line) => `${line}\n`).join(""));
   if (missing.length === 0) return EXIT.ok;
-  process.stderr.write(
-    `The events of these nodes are missing, because they are unreachable or run an older release: ${missing.join(", ")}.\n`,
-  );
+  process.stderr.write(`The events of these nodes are missing, because they are unreachable: ${missing.join(", ")}.\n`);
   return EXIT.no;
 }
 

@@ -32,7 +32,7 @@ async function daemon(name: string, state: State): Promise<{ address: string; as
       ...(state === "hangs" && { problem: "was killed by SIGKILL" }),
       ...(state === "removed" && { removed: true as const }),
     };
-    const report: HostReport = { id: name, version: "1", clusters: [{ location: "demo", nodes: [node] }] };
+    const report: HostReport = { id: name, version: "1", labels: {}, clusters: [{ location: "demo", nodes: [node] }] };
     request.resume().once("end", () => response.end(JSON.stringify(call === "list" ? report : node)));
   });
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));

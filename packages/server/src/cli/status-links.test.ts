@@ -11,11 +11,10 @@ import { formatStatus } from "./status.ts";
 interface Network {
   /** The key `1-2` is what node 1 reports about its link to node 2. A number is the relay. */
   readonly links?: Readonly<Record<string, number | "down" | "unstable">>;
-  readonly old?: readonly number[];
   readonly silent?: number;
 }
 
-function statusWith(count: number, { links = {}, old = [], silent }: Network) {
+function statusWith(count: number, { links = {}, silent }: Network) {
   const plan = bootstrapPlan(fileWith(Array.from({ length: count }, (_, at) => at + 1)));
   const nodes = new Map([...plan.nodes].map(([id, node], at) => [id, { ...node, name: `node-${at + 1}` }]));
   const ids = [...nodes.keys()];
@@ -33,7 +32,7 @@ function statusWith(count: number, { links = {}, old = [], silent }: Network) {
         breaks: 0,
         isUnstable: fault === "unstable",
       };
-      return at + 1 === from ? [] : [{ node, up: state !== "down", link: old.includes(from) ? undefined : link }];
+      return at + 1 === from ? [] : [{ node, up: state !== "down", link }];
     });
   const reports = ids.map((id, at) => [id, { ...statusOf(map, id), peers: peersOf(at + 1) }] as const);
   return summarize(map, new Map(reports.filter((_, at) => at + 1 !== silent)));
@@ -42,9 +41,8 @@ function statusWith(count: number, { links = {}, old = [], silent }: Network) {
 test.each<[string, number, Network, string]>([
   ["direct links", 3, {}, "yes"],
   ["a relayed link", 3, { links: { "2-1": 3 } }, "network node-3"],
-  ["a broken link between old nodes", 3, { links: { "2-3": "down" }, old: [1, 2, 3] }, "network node-1"],
+  ["a broken link", 3, { links: { "2-3": "down" } }, "network node-1"],
   ["a spare relay", 4, { links: { "1-2": 3 } }, "yes"],
-  ["a spare node that is too old to relay", 4, { links: { "1-2": 3 }, old: [4] }, "network node-3"],
   ["a spare node that needs a relay itself", 4, { links: { "1-2": 3, "4-1": 3 } }, "network node-3"],
   ["a relay without replicas", 4, { links: { "1-2": 4, "1-3": 4, "2-3": 4 } }, "network node-4"],
   ["a relay and an outage", 4, { links: { "1-2": 4 }, silent: 3 }, "outage node-1,node-2,node-4"],
@@ -70,13 +68,8 @@ test("of the links of 100 nodes, the faulty and then the slowest ones are shown"
   expect(findingsOf(status).map((one) => one.text)).toContain("A link is unstable: node-1 to node-2.");
 });
 
-test("old nodes report no links", () => {
-  expect(formatStatus(statusWith(3, { old: [1, 2, 3] }))).not.toContain("LINK");
-  expect(statusWith(3, { old: [1, 2] }).network.counts.all).toBe(2);
-});
-
 test("a recovery is suggested only if the other nodes miss the silent one too", () => {
-  const hidden = formatStatus(statusWith(3, { silent: 1, old: [2, 3] }));
+  const hidden = formatStatus(statusWith(3, { silent: 1 }));
   expect(hidden).toContain("lacks node-1, to which other nodes are connected");
   expect(hidden).not.toContain("--lost");
   const dead = statusWith(3, { silent: 1, links: { "2-1": "down", "3-1": "down" } });

@@ -9,7 +9,7 @@ import {
   type ComparisonSummary,
   type CrossShardSummary,
   type GroupSummary,
-  needsUpgradeTo,
+  needsUpgrade,
   type ReplicaSummary,
 } from "../status/status-summary.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
@@ -145,7 +145,7 @@ export function formatStatus(status: ClusterStatus): string {
       `Read ${manual}, then consider \`${command}\`.`,
     ]),
     ...describeProduction(status),
-    ...(needsUpgradeTo(LEVEL_NEWEST, status) ? ["", UPGRADE_WARNING] : []),
+    ...(needsUpgrade(status) ? ["", UPGRADE_WARNING] : []),
     "",
   ].join("\n");
 }

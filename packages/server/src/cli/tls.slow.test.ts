@@ -108,15 +108,7 @@ test("status and check work over TLS", async () => {
   expect(JSON.parse(status.out)).toMatchObject({ nodes: [{ state: "ready" }] });
   const plain = await runCli(registerStatus, ["status", "--http-port", `${ports.http}`]);
   expect(plain).toMatchObject({ code: 2, err: expect.stringContaining(`127.0.0.1:${ports.http} uses TLS`) });
-  const check = await runCli(registerCheck, [
-    "check",
-    "--port",
-    `${ports.resp}`,
-    "--iterations",
-    "20",
-    "--assume-empty",
-    ...ports.flags,
-  ]);
+  const check = await runCli(registerCheck, ["check", "--port", `${ports.resp}`, "--iterations", "20", ...ports.flags]);
   expect(check).toMatchObject({ code: 0, out: expect.stringContaining("40 replies match") });
 });
 

@@ -4,15 +4,7 @@ import { Server } from "node:net";
 import { tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
-import {
-  LARGE_MEMORY_BUDGET,
-  LEVEL_1,
-  LEVEL_NEWEST,
-  NODES_MAX,
-  nodeId,
-  SEEDS_MAX,
-  SherdError,
-} from "../core/base/index.ts";
+import { LARGE_MEMORY_BUDGET, LEVEL_NEWEST, NODES_MAX, nodeId, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeStatus, Problem } from "../core/node/index.ts";
 import { checkClusterFile, formatClusterFile } from "../planning/cluster-file.ts";
 import { LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
@@ -56,7 +48,7 @@ class FakeNode implements RunningNode {
       name: "a",
       ready: true,
       mapVersion: 1,
-      levels: { newest: LEVEL_NEWEST, marked: LEVEL_NEWEST, least: LEVEL_1, without: [], inForce: LEVEL_NEWEST },
+      levels: { newest: LEVEL_NEWEST, marked: LEVEL_NEWEST, least: LEVEL_NEWEST, without: [], inForce: LEVEL_NEWEST },
       groups: [],
       peers: [],
       numbers: {},

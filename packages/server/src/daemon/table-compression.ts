@@ -1,4 +1,4 @@
-import { rulesAt } from "../core/base/index.ts";
+import { isServedLevel } from "../core/base/index.ts";
 import { type FullCompactionControl, isCompacting } from "../core/env/index.ts";
 import type { Node } from "../core/node/index.ts";
 import { clusterSettingsOf, type DirectoryLevels } from "../core/replication/cluster/index.ts";
@@ -13,8 +13,8 @@ export function controlCompression(
   engine: ThreadEngine,
 ): FullCompactionControl {
   const update = (): undefined => {
-    // Once this level is recorded, the upgrade is final, and older releases refuse the data directory.
-    const isAllowed = rulesAt(levels.minPeerLevel).compressesTables;
+    // A directory of a lower level must stay readable for its release, which may not know compressed blocks.
+    const isAllowed = isServedLevel(levels.recorded.directoryLevel);
     engine.setCompression(isAllowed && clusterSettingsOf(node.map).tableCompression);
   };
   update();

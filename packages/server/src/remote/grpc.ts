@@ -82,29 +82,17 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
   return new GrpcTarget(client, definition["KVStore"] as unknown as Methods, address.credentials);
 }
 
-/** Before 0.6.0 a node does not know `sherd.member`, and its gRPC port shows no identity at all. */
 async function identityProblem(client: Client, nodeId: string): Promise<string | undefined> {
   const { Check } = loadSync(HEALTH_FILE)["grpc.health.v1.Health"] as unknown as {
     Check: MethodDefinition<object, object>;
   };
-  const errorFor = (service: string): Promise<ServiceError | null> =>
-    new Promise((resolve) => {
-      const options = { deadline: Date.now() + CALL_TIMEOUT_MS };
-      client.makeUnaryRequest(
-        Check.path,
-        Check.requestSerialize,
-        Check.responseDeserialize,
-        { service },
-        options,
-        resolve,
-      );
-    });
-  const isUnknown = ({ code }: ServiceError): boolean => code === status.NOT_FOUND || code === status.UNIMPLEMENTED;
-  const ofNode = await errorFor(`sherd.member/${nodeId}`);
-  if (ofNode === null || !isUnknown(ofNode)) return ofNode?.message;
-  const ofAny = await errorFor("sherd.member");
-  if (ofAny === null) return "the cluster announces this address, but another cluster replies there";
-  return isUnknown(ofAny) ? undefined : ofAny.message;
+  const error = await new Promise<ServiceError | null>((resolve) => {
+    const [request, options] = [{ service: `sherd.member/${nodeId}` }, { deadline: Date.now() + CALL_TIMEOUT_MS }];
+    client.makeUnaryRequest(Check.path, Check.requestSerialize, Check.responseDeserialize, request, options, resolve);
+  });
+  return error?.code === status.NOT_FOUND
+    ? "the cluster announces this address, but another cluster replies there"
+    : error?.message;
 }
 
 /** A placeholder for SNI. gRPC would send the IP address as the server name, which TLS does not allow. */

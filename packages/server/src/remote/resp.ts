@@ -1,7 +1,7 @@
 import {
-  type Answer as ClientAnswer,
   ClientError,
   ClusterConnections,
+  type CommandResult,
   RespConnection,
   type RespConnectionOptions,
   RespError,
@@ -172,7 +172,7 @@ class RespTarget implements KeyValueTarget {
   }
 }
 
-function failure(reply: ClientAnswer): TargetReply {
+function failure(reply: CommandResult): TargetReply {
   if (reply instanceof RespError) return { type: "failed", kind: reply.kind, text: errorReplyText(reply) };
   if (reply instanceof ClientError) return { type: "failed", kind: reply.code, text: reply.message };
   return { type: "failed", kind: "UNEXPECTED", text: `the reply has an unexpected type: ${typeof reply}` };

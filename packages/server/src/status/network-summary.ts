@@ -18,7 +18,7 @@ export interface LinkSummary {
   readonly isUnstable: boolean;
 }
 
-/** It leaves out the links of a node that is down, and those between two nodes of releases before 0.6.0. */
+/** It leaves out the links of a node that is down. */
 export interface NetworkSummary {
   readonly counts: Readonly<Record<LinkSummary["state"] | "unstable" | "all", number>>;
   /** At most 120 links: first the broken, relayed and unstable ones, and then the slowest. */

@@ -1,4 +1,4 @@
-import { type GroupId, NEWEST_RULES, type NodeId, type ReplicaId, type Rules, term } from "../core/base/index.ts";
+import { type GroupId, type NodeId, type ReplicaId, term } from "../core/base/index.ts";
 import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../core/replication/cluster/index.ts";
 
 /**
@@ -8,12 +8,7 @@ import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../c
  * that rebalancing is complete. Instead, this function asks the controller what it would do next if every replica in
  * the map were a voter that has caught up.
  */
-export function hasPendingMoves(
-  map: ClusterMap,
-  isUp: (node: NodeId) => boolean,
-  rules: Rules = NEWEST_RULES,
-): boolean {
-  if (!rules.changesMembership) return false;
+export function hasPendingMoves(map: ClusterMap, isUp: (node: NodeId) => boolean): boolean {
   const reports = new Map<GroupId, GroupReport>();
   for (const { group, replicas } of placementsOf(map)) {
     const voters = replicas.map(({ replica }) => replica);
@@ -21,7 +16,6 @@ export function hasPendingMoves(
     reports.set(group, { group, term: term(1), changes: 0, joint: false, ...members });
   }
   // A repair that only waits for the machines to be stable is pending too.
-  const areMachinesStable = rules.hasMachines;
-  const steps = nextSteps(map, { reports, corrupt: new Set(), areMachinesStable, isUp, unreachableMs: () => 0 });
+  const steps = nextSteps(map, { reports, corrupt: new Set(), areMachinesStable: true, isUp, unreachableMs: () => 0 });
   return steps.map !== undefined || steps.groups.length > 0;
 }

@@ -33,7 +33,7 @@ type NodeSetup = SetupStatus & { readonly name: string; readonly host: string };
 
 interface Evidence {
   readonly reports: readonly Report[];
-  /** The nodes that report their setup. Those of older releases do not. */
+  /** The nodes that report their setup. */
   readonly nodes: readonly NodeSetup[];
 }
 

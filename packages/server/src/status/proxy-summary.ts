@@ -5,7 +5,7 @@ export interface ProxySummary extends ProxyList {
   /** `clients` and `versions` cover the connected proxies, and `timedOut` all. A version of null is unknown. */
   readonly totals: Readonly<Record<"connected" | "gone" | "clients" | "timedOut", number>>;
   readonly versions: readonly { readonly version: string | null; readonly proxies: number }[];
-  /** False if a node has not replied, or its release lists no proxies. */
+  /** False if a node has not replied. */
   readonly isComplete: boolean;
 }
 

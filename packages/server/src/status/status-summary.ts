@@ -3,15 +3,7 @@ import { orderAdviceFor } from "../advice/order-advice.ts";
 import { pipelineAdviceFor } from "../advice/pipeline-advice.ts";
 import { secondShardWarning } from "../advice/second-shard.ts";
 import type { Advice } from "../advice/types.ts";
-import {
-  type GroupId,
-  LEVEL_1,
-  LEVEL_NEWEST,
-  type Level,
-  META_GROUP,
-  type NodeId,
-  rulesAt,
-} from "../core/base/index.ts";
+import { type GroupId, isOlderLevel, type Level, META_GROUP, type NodeId } from "../core/base/index.ts";
 import type { CheckStatus, GroupStatus, LevelsStatus, NodeStatus, Problem, ShardUsage } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
 import {
@@ -46,13 +38,12 @@ export interface ClusterStatus extends ProductionSummary {
   readonly mapVersion: number;
   /** True while replicas are being added, moved or removed after a membership change. */
   readonly rebalancing: boolean;
-  /** Leaders before 0.7.0 do not report their copies. */
   readonly copies: readonly CopySummary[];
   readonly replication: ReplicationSummary;
   readonly nodes: readonly NodeSummary[];
   /** The meta group and the shards. */
   readonly groups: readonly GroupSummary[];
-  /** The coordinator's shard, which has no slots. Undefined until the cluster is at format level 3. */
+  /** The coordinator's shard, which has no slots. Undefined until the cluster has created it. */
   readonly coordinator?: GroupSummary | undefined;
   /** Undefined if no reachable node has seen a cross-shard request. */
   readonly crossShard?: CrossShardSummary | undefined;
@@ -60,7 +51,7 @@ export interface ClusterStatus extends ProductionSummary {
   readonly reshard?: ReshardSummary | undefined;
   /** Undefined unless a node that has replied has search indexes. */
   readonly indexes?: NodeStatus["indexes"] | undefined;
-  /** Undefined below format level 4. */
+  /** Undefined until a replica of a shard has reported on its checks. */
   readonly comparison?: ComparisonSummary | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
   readonly restorableToMs?: number | undefined;
@@ -127,7 +118,7 @@ export interface NodeSummary {
   readonly problems: readonly NodeProblem[];
   readonly replicas: number;
   readonly leads: number;
-  /** Undefined if the node did not reply, or runs release 0.1.0, which has no format levels. */
+  /** Undefined if the node did not reply. */
   readonly levels: LevelsStatus | undefined;
   readonly certificates?: NodeStatus["certificates"] | undefined;
 }
@@ -175,13 +166,8 @@ interface NodeProblem extends Omit<Problem, "kind"> {
   readonly kind: string;
 }
 
-type ReplicaReport = Omit<GroupStatus, "level"> & { readonly level?: Level | undefined };
-
-/** The status that a node of any release reports. Older releases omit problems and format levels. */
-export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
-  readonly groups: readonly ReplicaReport[];
-  readonly problems?: readonly NodeProblem[] | undefined;
-  readonly levels?: LevelsStatus | undefined;
+export type NodeReport = Omit<NodeStatus, "problems"> & {
+  readonly problems: readonly NodeProblem[];
   readonly askedThrough?: string | undefined;
   readonly commands?: number | undefined;
   readonly minutes?: readonly MinuteCounts[] | undefined;
@@ -195,7 +181,7 @@ function summarizeGroups(
   replies: ReadonlyMap<NodeId, NodeReport>,
 ): { readonly groups: GroupSummary[]; readonly leads: Map<NodeId, number> } {
   const nameOf = (node: NodeId): string => map.nodes.get(node)?.name ?? node;
-  const replicaAt = (node: NodeId, group: GroupId): ReplicaReport | undefined =>
+  const replicaAt = (node: NodeId, group: GroupId): GroupStatus | undefined =>
     replies.get(node)?.groups.find((status) => status.group === group);
 
   const leads = new Map<NodeId, number>();
@@ -204,7 +190,7 @@ function summarizeGroups(
     const leader = replicas
       .map(({ node }) => ({ node, status: replicaAt(node, group) }))
       .filter(
-        (at): at is { node: NodeId; status: ReplicaReport } =>
+        (at): at is { node: NodeId; status: GroupStatus } =>
           at.status?.role === Role.leader && at.status.failedCommand === undefined,
       )
       .sort((a, b) => b.status.term - a.status.term)[0];
@@ -252,7 +238,7 @@ export function summarize(
   const nodes = summarizeNodes(map, groups, leads, replies, noReplyReasons);
   const ok = groups.every((group) => group.leader !== undefined);
   const replication = summarizeReplication(map, votersByGroup(map, replies));
-  const rebalancing = hasPendingMoves(map, (node) => replies.has(node), rulesAt(groups[0]?.level ?? LEVEL_NEWEST));
+  const rebalancing = hasPendingMoves(map, (node) => replies.has(node));
   return {
     ok,
     clusterId: map.clusterId,
@@ -354,7 +340,7 @@ function summarizeNodes(
   });
 }
 
-const latestCheck = (replicas: readonly (ReplicaReport | undefined)[]): CheckStatus | undefined =>
+const latestCheck = (replicas: readonly (GroupStatus | undefined)[]): CheckStatus | undefined =>
   replicas.flatMap((one) => (one?.check === undefined ? [] : [one])).sort((a, b) => b.applied - a.applied)[0]?.check;
 
 function summarizeComparison(
@@ -385,13 +371,12 @@ function crossShardOf(replies: readonly NodeReport[]): CrossShardSummary | undef
 }
 
 /**
- * Returns true if a group stays below `level` until an operator finishes the upgrade. A new cluster also starts below
- * it, but its directories are marked from the start, so it raises the level automatically once all its nodes are
- * running.
+ * Returns true if a group stays below the newest level until an operator finishes the upgrade. A cluster whose
+ * directories are all marked with that level raises it by itself.
  */
-export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatus): boolean {
-  if (!groups.some((group) => group.level !== undefined && group.level < level)) return false;
-  return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_1) < level));
+export function needsUpgrade({ ok, nodes, groups }: ClusterStatus): boolean {
+  if (!groups.some(({ level }) => level !== undefined && isOlderLevel(level))) return false;
+  return nodes.some(({ levels }) => (levels === undefined ? ok : isOlderLevel(levels.marked)));
 }
 
 export const answersDirectly = ({ state, askedThrough }: NodeSummary): boolean =>
@@ -401,8 +386,8 @@ export const answersDirectly = ({ state, askedThrough }: NodeSummary): boolean =
 export const allGroupsOf = ({ groups, coordinator }: ClusterStatus): readonly GroupSummary[] =>
   coordinator === undefined ? groups : [...groups, coordinator];
 
-function highestLevel(replicas: readonly (ReplicaReport | undefined)[]): Level | undefined {
-  const levels = replicas.flatMap((replica) => (replica === undefined ? [] : [replica.level ?? LEVEL_1]));
+function highestLevel(replicas: readonly (GroupStatus | undefined)[]): Level | undefined {
+  const levels = replicas.flatMap((replica) => replica?.level ?? []);
   return levels.length === 0 ? undefined : Math.max(...levels);
 }
 
@@ -453,19 +438,9 @@ function askedIndirectly({ askedThrough }: NodeReport, why = "no reply"): NodePr
  * An unreachable node is reported once, so other nodes' reports of it are dropped. They are kept if a node cannot reach
  * a peer that did reply.
  */
-function problemsOf(
-  { problems = [], peers, ready }: NodeReport,
-  replies: ReadonlyMap<NodeId, unknown>,
-): readonly NodeProblem[] {
+function problemsOf({ problems, peers }: NodeReport, replies: ReadonlyMap<NodeId, unknown>): readonly NodeProblem[] {
   const cutOff = peers.some(({ node, up }) => !up && replies.has(node));
   // A peer that has replied reports its disk itself.
   const knowsMore = peers.some(({ node, up }) => up && !replies.has(node));
-  const own = problems.filter(
-    ({ kind }) => (kind !== "node-unreachable" || cutOff) && (kind !== "peer-disk" || knowsMore),
-  );
-  if (ready || own.some(({ unready }) => unready)) return own;
-  return [
-    ...own,
-    { kind: "not-ready", unready: true, text: "the node is not ready, and its release does not report a reason" },
-  ];
+  return problems.filter(({ kind }) => (kind !== "node-unreachable" || cutOff) && (kind !== "peer-disk" || knowsMore));
 }

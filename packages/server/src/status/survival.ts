@@ -43,8 +43,6 @@ const DISABLING_PROBLEMS = ["stopping", "recovering", "disk-stuck"];
 /** A corrupt or stopped replica may still vote, but it cannot take over from a lost leader. */
 function isWorking(replica: ReplicaReport | undefined, { problems = [] }: Report): boolean {
   const has = (wanted: string): boolean => problems.some(({ kind }) => kind === wanted);
-  // The console knows of such a node only that it is connected.
-  if (has("older-release")) return true;
   if (replica === undefined || (replica.stopped ?? replica.damaged ?? replica.failedCommand) !== undefined)
     return false;
   // A replica without a leader may be cut off, and nothing shows that its group can elect one.
@@ -150,7 +148,7 @@ function warningOf(
   const remedy =
     count < 3
       ? `Add a node on a third ${kind}.`
-      : `The cluster spreads the replicas once all nodes are running and any upgrade is finished. If this warning remains, add machines${kind === "zone" ? " to the other zones" : ""}.`;
+      : `The cluster spreads the replicas once all nodes are running. If this warning remains, add machines${kind === "zone" ? " to the other zones" : ""}.`;
   const doubt = " Machines are assumed from the nodes' hosts. If that is wrong, start each node with `--machine NAME`.";
   return {
     text: `A single ${kind} holds the quorum of ${namesOf(map, misplaced)}, so its loss can lose acknowledged writes.`,

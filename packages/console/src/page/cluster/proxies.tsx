@@ -11,7 +11,7 @@ function noteOf({ list, omitted, totals: { connected, gone, clients }, isComplet
   return [
     `${count(connected)} connected, with ${counted(clients, "client")}.`,
     ...(list.length < all ? [`These are ${count(list.length)} of ${count(all)}.`] : []),
-    ...(isComplete ? [] : ["Some may be missing, because a node has not replied or runs an earlier release."]),
+    ...(isComplete ? [] : ["Some may be missing, because a node has not replied."]),
   ].join(" ");
 }
 

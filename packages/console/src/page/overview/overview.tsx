@@ -82,7 +82,7 @@ function MissingForProduction({ cluster: { missingForProduction } }: { readonly 
 
 /** Returns the age of the last check that has covered all replicas, and a note. */
 function lastCheckOf({ comparison, nowMs }: ClusterView): readonly [string, string] {
-  if (comparison === undefined) return ["None", "needs format level 4"];
+  if (comparison === undefined) return ["None", "is complete yet"];
   const { lastCompleteAtMs: atMs, mismatches } = comparison;
   const age = atMs === undefined ? "None" : `${duration(nowMs - atMs)} ago`;
   if (mismatches.length > 0) return [age, counted(mismatches.length, "mismatch", "mismatches")];

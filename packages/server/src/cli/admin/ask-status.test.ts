@@ -62,17 +62,6 @@ test("each node's problems are listed, and an unreachable node is reported once,
   expect(summarize(map, replies).nodes[1]?.problems).toEqual([away]);
 });
 
-test("a node whose release reports no problems can still be shown as not ready", () => {
-  const map = bootstrapPlan(fileWith([1, 2, 3]));
-  const replies = new Map<NodeId, NodeReport>(all(map));
-  const [first] = [...map.nodes.keys()] as [NodeId];
-  replies.set(first, { ...statusOf(map, first), ready: false, problems: undefined });
-  expect(summarize(map, replies).nodes[0]).toMatchObject({
-    state: "not ready",
-    problems: [{ text: "the node is not ready, and its release does not report a reason" }],
-  });
-});
-
 test("of two leaders the one with the higher term counts, and lag is measured from its commit index", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
   const replies = all(map);

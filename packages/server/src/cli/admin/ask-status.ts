@@ -18,10 +18,7 @@ interface MapDetails {
 }
 
 const integer = z.int().min(0);
-/**
- * The parts of the map that `/status` shows beyond `clusterMapSchema`. The membership is absent until it changes, and in
- * 0.2.0 and older.
- */
+/** The parts of the map that `/status` shows beyond `clusterMapSchema`. The membership is absent until it changes. */
 const mapDetailsSchema = z.object({
   map: z.object({
     membership: z
@@ -76,7 +73,7 @@ const replySchema = z.looseObject({
     }),
   ),
   peers: z.array(z.looseObject({ node: z.string(), up: z.boolean(), link: linkSchema.optional() })).default([]),
-  problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
+  problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })),
   indexes: z
     .array(z.looseObject({ name: z.string(), replicas: integer, documents: integer, failures: integer }))
     .optional(),
@@ -159,15 +156,13 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
   return summarize(newest, replies, noReplyReasons);
 }
 
-/** Returns undefined if no node can fetch the status. A release that reports no links cannot. */
+/** Returns undefined if no node can fetch the status. */
 async function askThrough(
   reached: readonly { readonly host: string; readonly httpPort: number; readonly reply: StatusReply }[],
   peer: NodeId,
   options: AskOptions,
 ): Promise<StatusReply | undefined> {
-  const through = reached.find(({ reply }) =>
-    reply.peers.some(({ node, up, link }) => node === peer && up && link !== undefined),
-  );
+  const through = reached.find(({ reply }) => reply.peers.some(({ node, up }) => node === peer && up));
   if (through === undefined) return undefined;
   const reply = await askNode(through.host, through.httpPort, { ...options, peer }, through.reply.map);
   return reply instanceof Error || reply.id !== peer ? undefined : { ...reply, askedThrough: through.reply.name };
@@ -182,11 +177,7 @@ export async function askNamedNode(host: string, httpPort: number, options: AskO
   throw new SherdError(code, `${socketText(host, httpPort)}: ${reply.message}.`, { cause: reply, advice });
 }
 
-/** If the versions are equal, prefers the map with a membership, which a node of an older release does not report. */
-function newerOf(one: ClusterMap, other: ClusterMap): ClusterMap {
-  if (one.version !== other.version) return one.version > other.version ? one : other;
-  return one.membership === undefined && other.membership !== undefined ? other : one;
-}
+const newerOf = (one: ClusterMap, other: ClusterMap): ClusterMap => (other.version > one.version ? other : one);
 
 /** A partitioned node may not know that the first membership change gave the cluster a new id. */
 const isSameCluster = (one: StatusReply, other: StatusReply): boolean =>

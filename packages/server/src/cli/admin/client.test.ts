@@ -19,16 +19,14 @@ async function listen(server: Server): Promise<number> {
 }
 
 /** Starts three fake nodes. Each command takes the next of `replies`, where undefined closes the connection. */
-async function fakeCluster(replies: (string | undefined)[] = [], info?: string) {
+async function fakeCluster(replies: (string | undefined)[] = [], hello?: string) {
   const states: ("up" | "down" | "foreign")[] = ["up", "up", "up"];
-  // The nodes tell their ids as 0.4.0 does.
   const resp = (at: number): Server =>
     createServer((socket) => {
       socket.on("error", () => socket.destroy());
       socket.on("data", (request) => {
-        if (request.includes("HELLO")) return void socket.write("-ERR Syntax error in HELLO option\r\n");
-        if (request.includes("INFO"))
-          return void socket.write(`${info ?? `+run_id:${[...bootstrapPlan(file).nodes.keys()][at]}`}\r\n`);
+        if (request.includes("HELLO"))
+          return void socket.write(`${hello ?? `*2\r\n+node_id\r\n+${[...bootstrapPlan(file).nodes.keys()][at]}`}\r\n`);
         const reply = request.includes("PING") ? "+PONG" : replies.shift();
         if (reply === undefined) socket.destroy();
         else socket.write(`${reply}\r\n`);
@@ -84,14 +82,13 @@ test("a change with an unknown result is reported as such, and is not repeated",
 });
 
 test.for([
-  ["+run_id:stranger", "HEAL", /another server replies there/],
-  ["+run_id:stranger", "RECOVER", /another server replies there/],
-  ["-LOADING no users", "HEAL", /does not identify itself/],
-  ["-LOADING no users", "RECOVER", /"done"/],
-] as const)("a RESP port whose INFO is %s, asked for CLUSTER %s", async ([info, subcommand, expected]) => {
-  const client = adminClient({ url: (await fakeCluster(["+done"], info)).url }, "changes");
+  ["*2\r\n+node_id\r\n+stranger", /another server replies there/],
+  ["-ERR Syntax error in HELLO option", /another server replies there/],
+  ["-NOAUTH no password", /does not identify itself/],
+] as const)("a RESP port whose reply to HELLO is %j gets no command", async ([hello, expected]) => {
+  const client = adminClient({ url: (await fakeCluster(["+done"], hello)).url }, "changes");
   const [node] = (await client.status()).nodes;
-  expect(node && (await client.call(node, ["CLUSTER", subcommand]).then(JSON.stringify, String))).toMatch(expected);
+  expect(node && (await client.call(node, ["CLUSTER", "HEAL"]).then(JSON.stringify, String))).toMatch(expected);
 });
 
 test("a node that an agent reports must be in the cluster at its address", async () => {

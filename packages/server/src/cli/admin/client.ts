@@ -1,16 +1,9 @@
 /** The connection of an administrative command to its cluster. */
-import {
-  type Ask,
-  ClientError,
-  checkSherdNode,
-  type IdentityCheck,
-  type RespConnection,
-  RespError,
-} from "@sherd/client";
+import { ClientError, checkSherdNode, type IdentityCheck, type RespConnection, RespError } from "@sherd/client";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../../core/base/index.ts";
 import { addressText } from "../../remote/address.ts";
-import type { ClusterStatus, NodeSummary } from "../../status/status-summary.ts";
+import { answersDirectly, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
 import { addConnectionOptions, type ConnectionOptions } from "../options/connection.ts";
 import { type Cluster, type Effect, resolveCluster } from "./address.ts";
 import { Poll } from "./poll.ts";
@@ -96,18 +89,16 @@ export class AdminClient {
   async withConnection<Result>(
     { id, addresses }: Node,
     body: (connection: RespConnection) => Promise<Result>,
-    check: typeof checkSherdNode = checkSherdNode,
   ): Promise<Result> {
     const { openConnection } = await import("../../remote/resp.ts");
-    const checkIdentity: IdentityCheck = (ask) => check(ask, [id]);
+    const checkIdentity: IdentityCheck = (ask) => checkSherdNode(ask, [id]);
     const address = this.#cluster.at({ host: addresses.host, port: addresses.respPort });
     const connection = await openConnection({ ...address, checkIdentity });
     return body(connection).finally(() => connection.destroy());
   }
 
   async call(node: Node, command: readonly string[]): Promise<Answer> {
-    const check = command[1] === "RECOVER" ? checkForRecovery : checkSherdNode;
-    const reply = await this.withConnection(node, (connection) => connection.call(command), check);
+    const reply = await this.withConnection(node, (connection) => connection.call(command));
     return reply instanceof RespError ? { refusal: reply.message.replace(/^ERR /, "") } : { reply };
   }
 
@@ -120,12 +111,6 @@ export class AdminClient {
     if (typeof reply === "string" || typeof reply === "number") return { text: `${reply}` };
     return { refusal: `${node.name} sent an unexpected reply` };
   }
-}
-
-/** Up to 0.4.0, a node that has restarted without a quorum cannot tell its id, and only a recovery can change that. */
-async function checkForRecovery(ask: Ask, ids: readonly string[]): Promise<string | undefined> {
-  const problem = await checkSherdNode(ask, ids);
-  return problem?.includes("LOADING") === true ? undefined : problem;
 }
 
 /** The first change of the membership gives a cluster a new id, but the nodes keep theirs. */
@@ -144,10 +129,7 @@ export const mapLeader = ({ groups }: ClusterStatus): string | undefined =>
   groups.find(({ group }) => group === META_GROUP)?.leader;
 
 /** Returns a node that answers this host. The meta group's leader is preferred, because others may be cut off from it. */
-export function nodeForMapChanges(
-  status: ClusterStatus,
-  isAble: (node: NodeSummary) => boolean,
-): NodeSummary | undefined {
-  const able = status.nodes.filter((node) => node.askedThrough === undefined && isAble(node));
+export function nodeForMapChanges(status: ClusterStatus): NodeSummary | undefined {
+  const able = status.nodes.filter(answersDirectly);
   return able.find(({ name }) => name === mapLeader(status)) ?? able[0];
 }

@@ -31,7 +31,7 @@ test("the table has the newest report of each proxy, as plain text", () => {
     "?      10.0.0.9  ?               unknown  ?        ?                  2 s ago",
     "jobs   10.0.0.7  127.0.0.1:6379  0.10.0   -        0                  45 s ago, GONE",
     "?[2J   10.0.0.7  127.0.0.1:6379  0.10.0   4        0                  now",
-    "Proxies may be missing, because a node has not replied or runs an earlier release.",
+    "Proxies may be missing, because a node has not replied.",
     expect.stringContaining("Raise their timeouts"),
     "",
   ]);

@@ -48,7 +48,7 @@ export function proxyLines(proxies: ProxySummary | undefined): string[] {
     ]),
     ...(list.length > PROXIES_SHOWN_MAX ? [totalOf(proxies)] : []),
     ...(omitted > 0 ? [`A node has omitted ${formatNumber(omitted)} more, because its list is full.`] : []),
-    ...(isComplete ? [] : ["Proxies may be missing, because a node has not replied or runs an earlier release."]),
+    ...(isComplete ? [] : ["Proxies may be missing, because a node has not replied."]),
     ...(totals.timedOut > 0 ? [TIMEOUT_ADVICE] : []),
     "",
   ];

@@ -106,8 +106,7 @@ export class Seed {
   /** Avoids the HTTP port if it can, because the user may lack the permission to read the status. */
   async #portsOverResp(): Promise<Pick<NodeAddresses, "host" | "grpcPort"> & { readonly ids: readonly string[] }> {
     const ports = await askPorts(this.address);
-    const ids = ports.id === undefined ? [] : [ports.id];
-    return { ...(ports.kind === "direct" ? ports : await this.#confirm(ports)), ids };
+    return { ...(ports.kind === "direct" ? ports : await this.#confirm(ports)), ids: [ports.id] };
   }
 
   /** A tunnel may keep the number of the HTTP port, while a local Redis listens on the number of the RESP port. */
@@ -124,7 +123,7 @@ export class Seed {
   async #portsOverHttp(): Promise<NodeAddresses & { readonly ids: readonly string[] }> {
     const { addresses, ids } = await nodeAt(this.address);
     if (addresses.httpPort === this.address.port) return { ...addresses, host: this.address.host, ids };
-    return { ...(await this.#confirm({ ...addresses, kind: "forwarded", id: ids[0] })), ids };
+    return { ...(await this.#confirm({ ...addresses, kind: "forwarded", id: ids[0] as string })), ids };
   }
 
   /** Checks that the HTTP port belongs to the named node's cluster. A load balancer may choose any of its nodes. */
@@ -134,15 +133,10 @@ export class Seed {
     const advice = this.#protocol === "http" ? NAME_THE_DATA_PORT : NAME_THE_HTTP_PORT;
     const { addresses, ids } = await nodeAt(http).catch((cause: unknown) => {
       if (!(cause instanceof SherdError) || cause.code !== "SHERD_UNREACHABLE") throw cause;
-      const which =
-        ports.kind === "guessed" ? "does not announce its HTTP port, and the usual one" : "replies, but its HTTP port";
-      throw new SherdError(cause.code, `${named} ${which} cannot be used. ${cause.detail}`, { cause, advice });
+      const detail = `${named} replies, but its HTTP port cannot be used. ${cause.detail}`;
+      throw new SherdError(cause.code, detail, { cause, advice });
     });
-    const isSame =
-      ports.id === undefined
-        ? [addresses.respPort, addresses.clusterPort].includes(this.address.port)
-        : ids.includes(ports.id);
-    if (isSame) return { ...addresses, host: http.host, httpPort: http.port };
+    if (ids.includes(ports.id)) return { ...addresses, host: http.host, httpPort: http.port };
     const detail = `The HTTP port of ${named} should be ${addressText(http)}, but another cluster replies there.`;
     throw new SherdError("SHERD_UNREACHABLE", detail, { advice });
   }

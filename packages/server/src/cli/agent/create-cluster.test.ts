@@ -101,13 +101,3 @@ test("several nodes per host get the labels of their host, and no host has a quo
   expect(shardsStoppedBy(file).size).toBe(0);
   await expect(plan(["x", "z", "y"])).rejects.toThrow("10.0.0.2:7940 is in the zone y");
 });
-
-test("an agent of 0.4.0 gets a file that it can read, or the command is refused", async () => {
-  const fakes = new FakeAgents(HOSTS);
-  fakes.labels.delete("10.0.0.3");
-  const { file } = await ClusterCreation.plan(fakes.request, fakes.creationRequest({ replicas: 5 }));
-  expect(JSON.stringify(file)).not.toMatch(/machine|zone|assignment/);
-  await expect(ClusterCreation.plan(fakes.request, fakes.creationRequest({ nodesPerHost: 2 }))).rejects.toThrow(
-    "need 0.5.0",
-  );
-});

@@ -44,19 +44,16 @@ export class ClusterCreation {
     const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
     await checkHosts(machines, reports);
     checkLayout(machines, reports, desired);
-    // All hosts get the same file, and an agent before 0.5.0 rejects one with labels or an assignment.
-    const hasLabels = reports.every(({ labels }) => labels !== undefined);
     const candidates = machines.map(({ host }, at) => {
       const report = reports[at] as HostReport;
-      const labels = { machine: report.labels?.machine ?? host, zone: report.labels?.zone ?? desired.zones?.[at] };
-      return { host, taken: takenPorts(report), labels: hasLabels ? labels : undefined };
+      const labels = { machine: report.labels.machine ?? host, zone: report.labels.zone ?? desired.zones?.[at] };
+      return { host, taken: takenPorts(report), labels };
     });
     const placed = placeNodes(candidates, desired.replicas, desired.ports, desired.nodesPerHost);
     const { preset, shards, replicas } = desired;
     const nodes = placed.map(({ node }) => node);
     const file = { cluster: randomBytes(20).toString("hex"), preset, shards, replicas, nodes };
-    const checked = checkClusterFile(file, "The cluster");
-    const fresh = hasLabels ? withAssignment(checked) : checked;
+    const fresh = withAssignment(checkClusterFile(file, "The cluster"));
     for (const [at, machine] of machines.entries()) {
       const there = reports[at]?.clusters.find((cluster) => cluster.location === location);
       if (there === undefined) continue;

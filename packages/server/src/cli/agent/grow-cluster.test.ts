@@ -1,5 +1,4 @@
 import { expect, test, vi } from "vitest";
-import { LEVEL_1, LEVEL_NEWEST } from "../../core/base/index.ts";
 import type { AgentAddress } from "../../daemon/agent/index.ts";
 import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
 import { FakeAgents } from "../testing/fake-agents.ts";
@@ -23,7 +22,6 @@ async function three(...further: Member[]): Promise<{ fakes: FakeAgents; growing
   const members = [...[1, 2, 3, 7].map((n) => member(`node-${n}`, `10.0.0.${n}`, "ready")), ...further];
   const cluster: GrowRequest["cluster"] = async ({ report: { addresses } }) => ({
     members,
-    level: LEVEL_NEWEST,
     joining: { join: `${addresses.host}:${addresses.peerPort}`, token: "secret" },
   });
   return { fakes, growing: { machines: fakes.machines, location: "demo", cluster, warn: vi.fn() } };
@@ -100,19 +98,9 @@ test("a replaced host gets all its nodes and its zone back, also after an interr
   expect(fakes.joined).toMatchObject(lost.map(({ name, zone }) => ({ name, zone })));
 });
 
-test("no host gets a second node before the upgrade is finished, or beyond the limit", async () => {
+test("no host gets nodes beyond the limit", async () => {
   const { fakes, growing } = await three();
-  const cluster: GrowRequest["cluster"] = async (node) => ({ ...(await growing.cluster(node)), level: LEVEL_1 });
-  await expect(grow(fakes.request, { ...growing, cluster, nodesPerHost: 2 })).rejects.toThrow("Finish the upgrade");
   await expect(grow(fakes.request, { ...growing, nodesPerHost: 60 })).rejects.toThrow("the limit is 256");
-  expect(fakes.joined).toEqual([]);
-});
-
-test("no agent stores a zone while it may still be rolled back to a release that rejects one", async () => {
-  const { fakes, growing } = await three();
-  const cluster: GrowRequest["cluster"] = async (node) => ({ ...(await growing.cluster(node)), level: LEVEL_1 });
-  const zones = ["x", "y", "z", "x", "y"];
-  await expect(grow(fakes.request, { ...growing, cluster, zones })).rejects.toThrow("Finish the upgrade");
   expect(fakes.joined).toEqual([]);
 });
 

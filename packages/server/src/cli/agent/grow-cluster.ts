@@ -1,4 +1,4 @@
-import { type Level, rulesAt, SherdError } from "../../core/base/index.ts";
+import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, type Joining } from "../../daemon/agent/index.ts";
 import { type ClusterFileNode, nameSchema } from "../../planning/cluster-file.ts";
 import { checkNodeCount, type HostLayout, portsOf, takePorts } from "../../planning/host-layout.ts";
@@ -14,8 +14,6 @@ export interface RunningCluster {
   /** All nodes, including those on hosts that were not listed. */
   readonly members: readonly Member[];
   readonly joining: Joining;
-  /** The format level of the meta group, if one of its replicas has replied. */
-  readonly level?: Level | undefined;
 }
 
 export interface GrowRequest extends HostLayout {
@@ -61,8 +59,7 @@ export async function grow(request: AgentClient, desired: GrowRequest): Promise<
     const detail = `${machines.map(formatAgentAddress).join(", ")}: no node of ${location} is ready there. Also list a host that has a ready node.`;
     throw new SherdError("SHERD_MACHINE_NO_NODE", detail);
   }
-  const { members, joining, level } = await desired.cluster(known);
-  if (nodesPerHost > 1 || desired.zones !== undefined) checkKnowsMachines(location, level);
+  const { members, joining } = await desired.cluster(known);
   planReplacements(hosts, members, desired);
   planNewNodes(hosts, members, known, desired);
   const zones = hosts.map((host, at) => zoneToStore(host, members, desired.zones?.[at], warn));
@@ -78,15 +75,6 @@ export async function grow(request: AgentClient, desired: GrowRequest): Promise<
     );
   }
   return startNew(request, machines, location);
-}
-
-/** Before that, a host could get several replicas of a shard, and an agent that is rolled back would reject a stored zone. */
-function checkKnowsMachines(location: string, level: Level | undefined): void {
-  if (level !== undefined && rulesAt(level).hasMachines) return;
-  const detail = `${location} does not report a finished upgrade to 0.5.0, which --nodes-per-host and --zones need.`;
-  throw new SherdError("SHERD_MACHINE_REFUSED", detail, {
-    advice: "Finish the upgrade first. `sherd cluster upgrade` shows what is missing.",
-  });
 }
 
 function planReplacements(hosts: readonly Host[], members: readonly Member[], { warn }: GrowRequest): void {
@@ -130,14 +118,14 @@ function planNewNodes(
   if (count > 0) checkNodeCount(members.length + count);
 }
 
-/** Returns the zone for a host's new nodes. There is none to store if the agent has its own, or knows no zones. */
+/** Returns the zone for a host's new nodes. There is none to store if the agent has its own. */
 function zoneToStore(
   { machine, report: { labels }, hosted, added }: Host,
   members: readonly Member[],
   wanted: string | undefined,
   warn: GrowRequest["warn"],
 ): string | undefined {
-  if (labels === undefined || labels.zone !== undefined) return undefined;
+  if (labels.zone !== undefined) return undefined;
   const names = [...hosted.map(({ report }) => report), ...added].map(({ name }) => name);
   const member = members.find(({ name, zone }) => zone !== undefined && names.includes(name));
   if (member !== undefined) checkSameZone(wanted, member.zone, member.name);

@@ -16,23 +16,16 @@ export async function checkHosts(machines: readonly AgentAddress[], reports: rea
   await checkReach(machines);
 }
 
-/** Throws unless the agents can run their nodes as `layout` asks. */
+/** Throws unless `zones` has a zone for each host, and contradicts no agent. */
 export function checkLayout(
   machines: readonly AgentAddress[],
   reports: readonly HostReport[],
-  layout: HostLayout,
+  { zones }: HostLayout,
 ): void {
-  const { nodesPerHost = 1, zones } = layout;
   checkZoneCount(zones, machines.length);
-  for (const [at, { labels, version }] of reports.entries()) {
+  for (const [at, { labels }] of reports.entries()) {
     const where = formatAgentAddress(machines[at] as AgentAddress);
-    if (labels === undefined && (nodesPerHost > 1 || zones !== undefined)) {
-      const detail = `${where}: the host agent has version ${version}, but --nodes-per-host and --zones need 0.5.0 or newer.`;
-      throw new SherdError("SHERD_MACHINE_REFUSED", detail, {
-        advice: "Upgrade sherd on that host, and restart its agent.",
-      });
-    }
-    checkSameZone(zones?.[at], labels?.zone, `the host agent ${where}`);
+    checkSameZone(zones?.[at], labels.zone, `the host agent ${where}`);
   }
 }
 

@@ -29,7 +29,7 @@ class IdSet {
   }
 }
 
-const FINISH = "Run `sherd cluster upgrade --finish` before it is written again";
+const FINISH = "Start the cluster with this version of sherd before the key is written again";
 
 /**
  * Finds collections to which format level 2 assigned the same id, or an id that it will assign again

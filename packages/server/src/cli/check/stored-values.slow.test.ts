@@ -199,7 +199,7 @@ test("value ids that format level 2 assigned twice are reported with their effec
   };
   const push = (key: string): string => `rpush ${key} ${numbered(100, () => key.repeat(100))}`;
   expect(await after(push("a"), "ltrim a 0 0", "copy a b", "copy a d")).toEqual([
-    expect.stringMatching(/^at risk: b: it has the same value id \(2\) as key .?d.? .*upgrade --finish/),
+    expect.stringMatching(/^at risk: b: it has the same value id \(2\) as key .?d.? .*with this version/),
     expect.stringMatching(/^at risk: d: it has the same value id/),
   ]);
   expect(await after("del d")).toEqual([expect.stringMatching(/^at risk: b: its value id 2 was not recorded as used/)]);

@@ -1,9 +1,8 @@
 import { type RespConnection, RespError } from "@sherd/client";
 import type { Command } from "commander";
-import { firstLevelOf } from "../../core/base/index.ts";
 import { type FullCompactionStatus, isCompacting } from "../../core/env/index.ts";
 import { withTimeout } from "../../daemon/timeout.ts";
-import { answersDirectly, type ClusterStatus, needsUpgradeTo } from "../../status/status-summary.ts";
+import { answersDirectly, type ClusterStatus } from "../../status/status-summary.ts";
 import { countOf, describeSize, formatNumber, print } from "../../terminal/output.ts";
 import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "../admin/client.ts";
 import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
@@ -40,8 +39,6 @@ export function registerCompact(cluster: Command): void {
 async function compact(options: CompactOptions): Promise<Outcome> {
   const client = adminClient(options, "changes");
   const status = await client.status();
-  if (needsUpgradeTo(firstLevelOf("compressesTables"), status))
-    return { ok: false, problem: "SSTables are compressed only after `sherd cluster upgrade --finish`." };
   const results = status.nodes.map(async (node) => {
     const result = await resultOf(client, node, options);
     for (const problem of result.problems) print(`INCOMPLETE: ${node.name}: ${problem}`);

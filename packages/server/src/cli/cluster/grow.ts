@@ -1,8 +1,7 @@
 import type { Command } from "commander";
-import { META_GROUP, SherdError } from "../../core/base/index.ts";
+import { SherdError } from "../../core/base/index.ts";
 import { socketText } from "../../daemon/ports.ts";
 import type { HostLayout } from "../../planning/host-layout.ts";
-import { allGroupsOf } from "../../status/status-summary.ts";
 import { type AdminOptions, addAdminOptions } from "../admin/client.ts";
 import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
 import { clusterOf } from "../agent/cluster-access.ts";
@@ -52,6 +51,5 @@ async function askNode(node: FoundNode, options: GrowOptions): Promise<RunningCl
   const reply = await client.callForText({ ...member, addresses }, ["CLUSTER", "JOIN-TOKEN"]);
   if ("refusal" in reply) throw new SherdError("SHERD_OPERATION_FAILED", `${name}: ${reply.refusal}.`);
   const joining = { join: socketText(host, peerPort), token: reply.text };
-  const meta = allGroupsOf(status).find(({ group }) => group === META_GROUP);
-  return { members: status.nodes, joining, level: meta?.level };
+  return { members: status.nodes, joining };
 }

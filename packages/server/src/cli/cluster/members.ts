@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { firstLevelOf, rulesAt, SherdError } from "../../core/base/index.ts";
-import { type ClusterStatus, needsUpgradeTo } from "../../status/status-summary.ts";
+import { SherdError } from "../../core/base/index.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
 import {
   type AdminClient,
   type AdminOptions,
@@ -129,26 +129,13 @@ function parseDuration(text: string): number | "off" {
   return Number(count) * (SECONDS_OF[unit] as number);
 }
 
-/**
- * Explains that membership changes need format level 2. A node that is being replaced cannot be upgraded, so the advice
- * excludes it with `--without`.
- */
-function finishFirst([word, ...nodes]: readonly string[]): string {
-  const without = word === "REPLACE-NODE" ? nodes.map((node) => ` --without ${node}`).join("") : "";
-  return `the cluster was created by an older version, and its upgrade has to be finished first: \`sherd cluster upgrade --finish${without}\``;
-}
+export const NO_NODE = { refusal: "no node of the cluster answers. See `sherd status`" };
 
 /** Sends a CLUSTER subcommand, and returns its reply. Throws a `Refusal` for an error reply. */
 export async function changeMembership(client: AdminClient, args: readonly string[]): Promise<string> {
   const status = await client.status();
-  const node = nodeForMapChanges(
-    status,
-    ({ levels }) => levels !== undefined && rulesAt(levels.newest).changesMembership,
-  );
-  const answer =
-    node === undefined
-      ? { refusal: "no reachable node runs this version of sherd" }
-      : await client.callForText(node, ["CLUSTER", ...args]);
+  const node = nodeForMapChanges(status);
+  const answer = node === undefined ? NO_NODE : await client.callForText(node, ["CLUSTER", ...args]);
   if ("refusal" in answer) throw refusalOf(answer.refusal, status, args);
   return answer.text;
 }
@@ -170,14 +157,11 @@ function describeRefusal(refusal: string, status: ClusterStatus, args: readonly 
     if (isReadOnly(args)) return `Nothing was changed: ${noQuorum(status)}`;
     return `The change may or may not take effect: ${noQuorum(status)}. It is safe to run the command again`;
   }
-  if (/^wrong number of arguments for 'cluster\|\w+-node'/.test(refusal)) {
-    return "Nothing was changed: some nodes run an older version of sherd. Upgrade them, or name one node at a time";
-  }
   // A node that restarts without a quorum cannot load the ACL users, and replies LOADING to every command.
   const cannotLoad = refusal.startsWith("LOADING ") && mapLeader(status) === undefined;
   const isMapDown = refusal.startsWith("CLUSTERDOWN ") && (args[0] !== "REBALANCE" || mapLeader(status) === undefined);
   if (isMapDown || cannotLoad) return `Nothing was changed: ${noQuorum(status)}`;
-  return `Nothing was changed: ${needsUpgradeTo(firstLevelOf("changesMembership"), status) ? finishFirst(args) : refusal}`;
+  return `Nothing was changed: ${refusal}`;
 }
 
 function noQuorum({ nodes }: ClusterStatus): string {

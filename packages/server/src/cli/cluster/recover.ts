@@ -117,9 +117,7 @@ class Operator {
   async #send(node: NodeSummary, args: readonly string[]): Promise<TextAnswer> {
     const late = sleep(REPLY_MS_MAX, { refusal: `no reply within ${REPLY_MS_MAX / 1_000} s` }, { ref: false });
     try {
-      const answer = await Promise.race([this.#client.callForText(node, ["CLUSTER", "RECOVER", ...args]), late]);
-      const isOld = "refusal" in answer && /^unknown subcommand/i.test(answer.refusal);
-      return isOld ? { refusal: "it runs an older version of sherd. Restart it with this version" } : answer;
+      return await Promise.race([this.#client.callForText(node, ["CLUSTER", "RECOVER", ...args]), late]);
     } catch (error) {
       const isUnreachable = error instanceof SherdError && error.code === "SHERD_UNREACHABLE";
       if (isUnreachable) return { refusal: error.detail.replace(/\.$/, "") };

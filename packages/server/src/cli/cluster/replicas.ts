@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { firstLevelOf, REPLICAS_PER_GROUP_MAX, SherdError } from "../../core/base/index.ts";
+import { REPLICAS_PER_GROUP_MAX, SherdError } from "../../core/base/index.ts";
 import { describeReplication } from "../../status/replication-summary.ts";
-import { type ClusterStatus, needsUpgradeTo } from "../../status/status-summary.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
 import { print } from "../../terminal/output.ts";
 import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "../admin/client.ts";
 import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
@@ -20,8 +20,6 @@ interface ReplicasOptions extends AdminOptions {
 const POLL_MS = 500;
 /** A node may show an older map for a moment. If it shows another number for this long, someone has changed it. */
 const STALE_MAP_MS_MAX = 10_000;
-const NOT_UPGRADED =
-  "Nothing was changed: the upgrade to 0.7.0 or newer has to be finished first. `sherd cluster upgrade` shows what it needs.";
 
 export function registerReplicas(cluster: Command): void {
   addAdminOptions(cluster.command("replicas"))
@@ -44,7 +42,6 @@ async function show(options: ReplicasOptions): Promise<Outcome> {
 async function change(replicas: number, options: ReplicasOptions): Promise<Outcome> {
   const client = adminClient(options, "changes");
   const status = await client.status();
-  if (needsUpgradeTo(firstLevelOf("choosesReplicaCount"), status)) throw new Refusal(NOT_UPGRADED);
   const replicasBefore = status.replication.replicas;
   const risks = risksOfChange(status.nodes, replicasBefore, replicas);
   for (const risk of risks) print(`WARNING: ${risk}`);

@@ -90,7 +90,7 @@ async function run(command: string, stages: Stage[], orderReply?: string): Promi
   const resp = createServer((socket) => {
     socket.on("error", () => {});
     socket.on("data", (request) => {
-      if (request.includes("INFO")) socket.write(`+run_id:${NODES[0]}\r\n`);
+      if (request.includes("HELLO")) socket.write(`*2\r\n+node_id\r\n+${NODES[0]}\r\n`);
       else if (!request.includes("MOVE-SLOTS")) socket.write(request.includes("PING") ? "+PONG\r\n" : EMPTY_REPLY);
       else if (orderReply === undefined) socket.destroy();
       else socket.write(orderReply);

@@ -1,9 +1,9 @@
 import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type GroupId, latin1, MIB, rulesAt, SherdError, SLOT_COUNT, type SlotRange } from "../../core/base/index.ts";
+import { type GroupId, latin1, MIB, SherdError, SLOT_COUNT, type SlotRange } from "../../core/base/index.ts";
 import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../../core/replication/cluster/index.ts";
 import { bytesOfMoves } from "../../status/reshard-summary.ts";
-import type { ClusterStatus, NodeSummary } from "../../status/status-summary.ts";
+import { answersDirectly, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
 import { countOf, describeRange, describeSize, print } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
 import {
@@ -19,7 +19,7 @@ import { parseShardCount, type ShardCount } from "../options/layout-options.ts";
 import { integerIn } from "../options/options.ts";
 import { warnOfFirstSplit } from "../second-shard.ts";
 import { waitForCluster } from "../wait.ts";
-import { isReadOnly, refusalOf } from "./members.ts";
+import { isReadOnly, NO_NODE, refusalOf } from "./members.ts";
 import { followMove } from "./reshard-follow.ts";
 import { describeDuration } from "./reshard-text.ts";
 
@@ -177,15 +177,10 @@ async function reshard(options: ReshardOptions): Promise<Outcome> {
   return { ok: true, state: "cancelled", lines: ["Cancelled. The slots that have moved stay there."] };
 }
 
-const movesSlots = ({ levels }: NodeSummary): boolean => levels !== undefined && rulesAt(levels.newest).movesSlots;
-
 /** Sends a CLUSTER subcommand, and returns its reply. Throws a `Refusal` for an error reply. */
 async function send(client: AdminClient, status: ClusterStatus, command: readonly string[]): Promise<unknown> {
-  const node = nodeForMapChanges(status, movesSlots);
-  const result =
-    node === undefined || status.coordinator === undefined
-      ? { refusal: "slots can move only after the upgrade has been finished: `sherd cluster upgrade --finish`" }
-      : await callCluster(client, node, command);
+  const node = nodeForMapChanges(status);
+  const result = node === undefined ? NO_NODE : await callCluster(client, node, command);
   if ("reply" in result) return result.reply;
   throw refusalOf(result.refusal, status, command);
 }
@@ -228,7 +223,7 @@ async function move(
     return { ok: true, state: "unchanged", ...plan };
   }
   print(...describePlan(moves, status, bytes, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
-  const acceptedBy = nodeForMapChanges(status, movesSlots)?.id;
+  const acceptedBy = nodeForMapChanges(status)?.id;
   if (wait === true) return { ...(await followMove(client, status, { moves, acceptedBy })), ...plan };
   print(
     dryRun ? "Nothing was changed." : "They move in the background. `sherd cluster reshard --wait` shows the progress.",
@@ -255,7 +250,7 @@ async function measureSlots(
   moves: readonly SlotMove[],
 ): Promise<Map<number, number>> {
   const slotBytes = new Map<number, number>();
-  const node = nodes.find(movesSlots);
+  const node = nodes.find(answersDirectly);
   if (node === undefined || moves.length === 0) return slotBytes;
   const first = Math.min(...moves.map(({ from }) => from));
   const last = Math.max(...moves.map(({ to }) => to));

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
-import { firstLevelOf, META_GROUP } from "../../core/base/index.ts";
+import { META_GROUP } from "../../core/base/index.ts";
 import { describeMismatch, type Mismatch, POSSIBLE_SPLIT_ADVICE } from "../../core/replication/cluster/index.ts";
-import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../../status/status-summary.ts";
 import { formatNumber, print } from "../../terminal/output.ts";
 import {
   type AdminClient,
@@ -151,10 +151,8 @@ async function send(client: AdminClient, { timeout }: VerifyOptions, ...args: re
   const poll = new Poll({ timeoutMs: Math.min(ELECTION_MS_MAX, 1_000 * timeout) });
   for (;;) {
     const status = await client.status();
-    if (needsUpgradeTo(firstLevelOf("comparesReplicas"), status))
-      throw new Refusal("Replicas are compared only after `sherd cluster upgrade --finish`.");
     // During an election, any node will do: it holds the command until there is a leader.
-    const node = nodeForMapChanges(status, ({ state }) => state !== "unreachable");
+    const node = nodeForMapChanges(status);
     if (node === undefined) throw new Refusal("No node of the cluster answers. See `sherd status`.");
     try {
       const answer = await client.callForText(node, ["SHERD.VERIFY", ...args]);

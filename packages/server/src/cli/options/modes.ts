@@ -42,12 +42,7 @@ export const MODES: Readonly<Record<string, readonly Mode[]>> = {
     { with: "--failover", usesOnly: ["--data", "--kills", "--workers", "--json", ...ACCESS_FLAGS] },
     { without: ["--failover"], ignores: ["--data", "--kills"] },
   ],
-  check: [
-    { with: "--data", usesOnly: ["--json"] },
-    // A check over gRPC once needed the RESP port too. Given alone, that port looks like the address to check.
-    { without: ["--port", "--url", "--protocol"], ignores: ["--resp-port"] },
-    { ignores: ["--resp-port", "--assume-empty"], isUnambiguous: true },
-  ],
+  check: [{ with: "--data", usesOnly: ["--json"] }],
   "cluster drain": ONE_NODE,
   "cluster recover": [{ with: "--cancel", ignores: ["--yes"] }],
   "cluster remove": ONE_NODE,

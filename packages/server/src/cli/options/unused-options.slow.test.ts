@@ -65,7 +65,6 @@ test.each([
   "machine restart demo --machines a --url b --host c",
   "export --data a --url b",
   "check --data a --host b",
-  "check --resp-port 1",
   "bench --data a",
   "bench --failover --data a --port 1",
 ])("`%s` is refused", async (line) => {
@@ -77,7 +76,6 @@ test.each([
   ["backup a --verify --url b", "--url has no effect with --verify."],
   ["restore a --output b --user c", "--user has no effect with --output."],
   ["copy --spool a", "--spool has no effect without --follow or --finish."],
-  ["check --protocol grpc --resp-port 1", "--resp-port has no effect."],
   ["machine stop demo --machines a --machines b", "--machines is repeated"],
 ])("`%s` runs with a warning", async (line, warning) => {
   expect(await parse(line)).toEqual({

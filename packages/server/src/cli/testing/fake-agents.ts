@@ -20,7 +20,7 @@ interface Part {
 export class FakeAgents {
   readonly machines: readonly AgentAddress[];
   readonly parts = new Map<string, Map<string, Part>>();
-  /** The settings of the agents. A host without an entry has an agent of 0.4.0. */
+  /** The settings of the agents. */
   readonly labels: Map<string, Labels> = new Map();
   readonly joined: ClusterFileNode[] = [];
   refusing: string | undefined;

@@ -65,7 +65,7 @@ export function removalBlocker(
 }
 
 export interface NodeReport {
-  /** The id of a running node that has completed the bootstrap. Agents before 0.6.0 do not report it. */
+  /** The id of a running node that has completed the bootstrap. */
   readonly id?: string | undefined;
   readonly name: string;
   readonly addresses: NodeAddresses;
@@ -80,7 +80,7 @@ export interface NodeReport {
   readonly failures: number;
   /** What the node is waiting for, or its last unexpected exit with its last output. */
   readonly problem?: string | undefined;
-  /** Set while a starting node fetches its data. Agents before 0.7.0 do not report it. */
+  /** Set while a starting node fetches its data. */
   readonly progress?: StartProgress | undefined;
 }
 
@@ -97,11 +97,8 @@ export interface HostReport {
   /** A random id chosen at every start of the agent. It reveals when two addresses lead to the same agent. */
   readonly id: string;
   readonly version: string;
-  /**
-   * The agent's own settings. Agents before 0.5.0 omit this field. They declare no machine, and reject labels and
-   * assignments in requests.
-   */
-  readonly labels?: Labels;
+  /** The agent's own settings. */
+  readonly labels: Labels;
   readonly clusters: readonly HostedCluster[];
 }
 

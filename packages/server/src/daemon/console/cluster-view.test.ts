@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
-import { type NodeId, term } from "../../core/base/index.ts";
+import { type NodeId } from "../../core/base/index.ts";
 import type { GroupStatus, NodeApi } from "../../core/node/index.ts";
 import { findProblems } from "../../core/node/status/problems.ts";
 import { idleStatusModel } from "../../core/node/testing/status-model.ts";
 import { Role } from "../../core/raft/index.ts";
-import { membersOf } from "../../core/replication/cluster/index.ts";
 import type { StatusReport } from "../../core/service/console/index.ts";
 import { bootstrapPlan } from "../../planning/plan.ts";
 import { fileWith, statusOf } from "../../status/testing/status-replies.ts";
@@ -16,7 +15,6 @@ const ids = [...map.nodes.keys()];
 const node = {
   map,
   inspect: () => idleStatusModel(ids[0] as NodeId, map),
-  leaderOf: (group) => ({ node: membersOf(map, group)[0]?.node, term: term(3) }),
 } as NodeApi;
 
 type Reply = NoReplyReason | ((group: GroupStatus) => GroupStatus);
@@ -42,17 +40,6 @@ test("an election is a warning, and a lost quorum is critical and names the node
     { severity: "critical", advice: expect.stringMatching(/^Start node-2 and node-3\./) },
     { severity: "warning", text: "node-2 and node-3 do not answer: fake has no connection to them." },
   ]);
-});
-
-test("a node of an older release is not mistaken for a dead one, and no lag is invented for its shards", () => {
-  const view = viewOf(healthy, "older", healthy);
-  expect(view.ok).toBe(true);
-  expect(view.findings.map(({ text }) => text)).toEqual([
-    "The upgrade is not finished.",
-    "node-2: runs an older release, so its state is not shown.",
-  ]);
-  const led = view.groups.filter(({ leader }) => leader === "node-2");
-  expect(new Set(led.flatMap(({ replicas }) => replicas.map(({ lag }) => lag)))).toEqual(new Set([undefined]));
 });
 
 test("suspended expiry is one warning for all nodes", () => {

@@ -1,7 +1,7 @@
-import { LEVEL_NEWEST, META_GROUP } from "../../core/base/index.ts";
+import { META_GROUP } from "../../core/base/index.ts";
 import { describeMismatch, type MismatchStatus, POSSIBLE_SPLIT_ADVICE } from "../../core/replication/cluster/index.ts";
 import { describeReplication } from "../../status/replication-summary.ts";
-import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgrade } from "../../status/status-summary.ts";
 import type { Finding } from "./api.ts";
 
 const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "notice"];
@@ -68,7 +68,6 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "certificate-expiring": ["warning", "Renew that certificate. The node reloads its files by itself."],
   "certificate-expired": ["critical", "Renew that certificate, and restart no node until then."],
   "certificate-unusable": ["warning", "Correct that file. The node reloads it by itself."],
-  "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
 };
 
 /** Returns what is wrong with the cluster or in progress in it, most severe first. */
@@ -77,7 +76,7 @@ export function findingsOf(status: ClusterStatus): Finding[] {
   for (const { warning } of status.survival)
     if (warning !== undefined) findings.push({ severity: "warning", ...warning });
   for (const warning of status.network.warnings) findings.push({ severity: "warning", ...warning });
-  if (needsUpgradeTo(LEVEL_NEWEST, status)) {
+  if (needsUpgrade(status)) {
     const advice = "Start this release on every node, then run `sherd cluster upgrade --finish`.";
     findings.push({ severity: "warning", text: "The upgrade is not finished.", advice });
   }

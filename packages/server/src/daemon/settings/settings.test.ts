@@ -3,7 +3,6 @@ import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { configurationPage } from "../../../../../scripts/generate-docs.mjs";
-import { firstLevelOf } from "../../core/base/index.ts";
 import * as cluster from "../../core/replication/cluster/index.ts";
 import { Settings } from "../../core/service/admin/settings/index.ts";
 import { savedWays } from "../../platform/testing/saved-ways.ts";
@@ -316,10 +315,4 @@ test.each([`\${PW}`, `\${PW:-b}`, "$PW", "$(PW)", "{{ PW }}", "%PW%"])("the pass
 test("a dollar sign within a password causes no warning", () => {
   for (const requirePass of ["pa$$word", "$2b$10$abc", "a$B"])
     expect(resolved({ flags: { requirePass } }).warnings).toEqual([]);
-});
-
-test("the page on older releases lists each setting of the cluster at its format level", () => {
-  const page = readFileSync(new URL("../../../../../docs/formats/levels.md", import.meta.url), "utf8");
-  for (const { name, rule } of Object.values(cluster.CLUSTER_SETTINGS))
-    expect(page).toMatch(new RegExp(`^\\| ${firstLevelOf(rule)} \\| .*\`${name}\``, "m"));
 });

@@ -1,5 +1,5 @@
 /** Fake replies of nodes to a status request. */
-import { index, LEVEL_1, LEVEL_NEWEST, type NodeId, term } from "../../core/base/index.ts";
+import { index, LEVEL_NEWEST, type NodeId, term } from "../../core/base/index.ts";
 import type { GroupStatus, NodeStatus } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
 import { type ClusterMap, placementsOf } from "../../core/replication/cluster/index.ts";
@@ -44,7 +44,13 @@ export function statusOf(
       ),
   );
   const name = map.nodes.get(node)?.name ?? "";
-  const levels = { newest: LEVEL_NEWEST, marked: LEVEL_NEWEST, least: LEVEL_1, without: [], inForce: LEVEL_NEWEST };
+  const levels = {
+    newest: LEVEL_NEWEST,
+    marked: LEVEL_NEWEST,
+    least: LEVEL_NEWEST,
+    without: [],
+    inForce: LEVEL_NEWEST,
+  };
   return { id: node, name, ready: true, mapVersion: 0, levels, groups, peers: [], numbers: {}, problems: [] };
 }
 

@@ -91,10 +91,9 @@ function permanentError(node: Address, reply: RespError): SherdError {
     return new SherdError("SHERD_NOT_ADMITTED", detail, { advice });
   }
   if (reply.kind === "NOAUTH" || reply.kind === "WRONGPASS") return new SherdError("SHERD_NOT_ADMITTED", detail);
-  if (!isUnknownCommand(reply) && !reply.message.includes("SHERD_LEVEL_NOT_YET"))
-    return new SherdError("SHERD_OPERATION_FAILED", detail);
-  const needed = `A continuous backup needs a sherd cluster at format level 4, which ${addressName(node)} is not.`;
-  return new SherdError("SHERD_LEVEL_NOT_YET", needed);
+  if (!isUnknownCommand(reply)) return new SherdError("SHERD_OPERATION_FAILED", detail);
+  const needed = `A continuous backup needs a sherd cluster, which ${addressName(node)} is not.`;
+  return new SherdError("SHERD_CONFIG_INVALID", needed);
 }
 
 class RemoteCluster implements ArchivedCluster {

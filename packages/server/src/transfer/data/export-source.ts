@@ -65,7 +65,6 @@ async function openSnapshot(store: Store, withUsers: boolean): Promise<ExportSou
         ...extras,
         indexes: snapshot.indexes,
         snapshotAtMs: snapshot.timeMs,
-        level: snapshot.level,
         cluster: snapshot.cluster,
         expirySuspended: snapshot.suspended,
       },

@@ -93,7 +93,7 @@ export const SNAPSHOT_ATTEMPTS_MAX = 3;
 export const WRITE_BATCH_BYTES: number = IN_FLIGHT_BYTES_MAX / 8;
 /** Members that one script stores. Each may touch another page of the value, and sherd limits the work of a script. */
 export const STEP_MEMBERS_MAX = 1_000;
-/** Arguments of one script. Below format level 3, sherd accepts 16,384 arguments in a command. */
+/** Arguments of one script. */
 export const STEP_WORDS_MAX = 8_000;
 /** Words of one command in a script: Lua's `unpack` returns fewer than 8,000 values. */
 export const SCRIPT_COMMAND_WORDS_MAX = 7_900;

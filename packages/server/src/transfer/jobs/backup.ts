@@ -101,14 +101,11 @@ function identified(source: data.ExportSource, { name, address }: data.Store): d
   return { ...source, extras: { ...source.extras, cluster: isLocal ? `${name} on ${hostname()}` : name } };
 }
 
-/**
- * Records the time of the backup in the cluster, for the metric of its age. Redis and clusters below format level 3
- * keep no such record.
- */
+/** Records the time of the backup in the cluster, for the metric of its age. Redis keeps no such record. */
 async function record(store: data.Store, timeMs: number): Promise<void> {
   if (store.topology.kind !== "sherd") return;
   const reply = await store.call(Buffer.alloc(0), ["SHERD.LASTBACKUP", String(timeMs)]);
-  if (!(reply instanceof RespError) || /unknown command|SHERD_LEVEL_NOT_YET/.test(reply.message)) return;
+  if (!(reply instanceof RespError)) return;
   const detail = `The backup is complete, but ${store.name} has not recorded its time: ${reply.message}`;
   throw new SherdError("SHERD_OPERATION_FAILED", detail);
 }

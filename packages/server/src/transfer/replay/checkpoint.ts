@@ -15,7 +15,6 @@ export interface Checkpoint {
   /** The offset of the next command in the source's log, and the source's database at that point. */
   readonly offset: number;
   readonly database: number;
-  /** Release 0.3.0 rejects a checkpoint with "suspended", which is right, because it would never resume expiry. */
   readonly held: ExpiryMode;
   /** The keys and commands that were skipped or have failed. */
   readonly omissions: number;

@@ -140,7 +140,7 @@ export class FencedKey<State extends object> {
     const refusal = firstError(await this.store.retry(() => this.#send([["MULTI"], ...reads, ["EXEC"]])));
     if (refusal === undefined && !/^[0-6]\./.test(this.store.topology.version ?? "")) return;
     if (refusal !== undefined && !["MOVED", "CROSSSLOT"].includes(refusal.kind)) throw this.#refused(refusal);
-    const detail = `${this.store.name} cannot replay commands. The target must be the RESP port of a sherd cluster whose upgrade is finished, or a single Redis 7 or Valkey.`;
+    const detail = `${this.store.name} cannot replay commands. The target must be the RESP port of a sherd cluster, or a single Redis 7 or Valkey.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
 

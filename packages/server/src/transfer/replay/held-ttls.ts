@@ -1,7 +1,7 @@
 import { type Command, textOf } from "../data/index.ts";
 
 /*
- * The fallback of `target-expiry.ts`, for a target that cannot suspend expiry and for a replay that 0.3.0 has begun.
+ * The fallback of `target-expiry.ts`, for a target that cannot suspend expiry.
  *
  * To hold an expiry time is to store it about 1,100 years later, so that it is never reached. At the end of the replay,
  * each held time is released: it is set back to its real value (`release-ttls.ts`).

@@ -57,7 +57,7 @@ export async function releaseTtls(target: Store, scope: Scope, held: Held): Prom
   }
 }
 
-/** In a Redis Cluster and in older sherd clusters, the keys of a script must share a slot. */
+/** In a cluster, the keys of a script share a slot. Redis requires that, and sherd then needs no coordinator. */
 function batchesOf({ topology }: Store, keys: readonly Uint8Array[]): Uint8Array[][] {
   const isSingle = topology.kind === "single";
   const batches: Uint8Array[][] = [];
@@ -80,15 +80,12 @@ async function releaseKeys(store: Store, keys: readonly Uint8Array[], held: Held
 }
 
 async function releaseLargeHash(store: Store, key: Uint8Array): Promise<boolean> {
-  // Older sherd releases lack NOVALUES.
-  const hasValues = store.topology.kind === "sherd";
-  const options = ["COUNT", String(SCRIPT_FIELDS_MAX), ...(hasValues ? [] : ["NOVALUES"])];
   let found = false;
   let cursor = "0";
   do {
-    const step = await call(store, key, ["HSCAN", key, cursor, ...options]);
+    const step = await call(store, key, ["HSCAN", key, cursor, "COUNT", String(SCRIPT_FIELDS_MAX), "NOVALUES"]);
     cursor = step.length === 0 ? "0" : textOf(step[0]);
-    const names = bulksOf(step[1] ?? []).filter((_, at) => !hasValues || at % 2 === 0);
+    const names = bulksOf(step[1] ?? []);
     // HSCAN returns all fields of a listpack at once.
     for (let from = 0; from < names.length; from += SCRIPT_FIELDS_MAX)
       if ((await runScript(store, RELEASE_FIELDS, [key], names.slice(from, from + SCRIPT_FIELDS_MAX))).found)

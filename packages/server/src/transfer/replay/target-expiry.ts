@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RespError, type RespValue } from "@sherd/client";
 import { DATABASES, SherdError } from "../../core/base/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { isUnknownCommand, listOf, type Store } from "../data/index.ts";
+import { listOf, type Store } from "../data/index.ts";
 import { type ExpiryMode, NOTHING_HELD } from "./held-ttls.ts";
 import { releaseTtls } from "./release-ttls.ts";
 import type { Scope } from "./scope.ts";
@@ -33,7 +33,6 @@ async function trySuspend(target: Store, scope: Scope): Promise<string | undefin
     const reply = await change(target, "SUSPEND", scope);
     if (!(reply instanceof RespError)) return undefined;
     if (reply.kind === "NOPERM") return "the user lacks the ACL rule +sherd.expiry";
-    if (reply.message.includes("SHERD_LEVEL_NOT_YET") || isUnknownCommand(reply)) return "it is below format level 4";
     if (reply.kind !== "CONFLICT" || performance.now() >= untilMs) throw failure("suspending expiry", target, reply);
   }
 }

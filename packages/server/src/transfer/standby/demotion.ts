@@ -11,15 +11,13 @@ import type { MirrorPosition } from "./mirror-types.ts";
 import { askTarget, currentMapOf } from "./target-checks.ts";
 
 const DEMOTE = ["SHERD.STANDBY", "DEMOTE"] as const;
-/** Release 0.7.0 does not know the option NODES, and a later one refuses it until its upgrade is finished. */
-const TOO_OLD = /^ERR (syntax error|.*SHERD_LEVEL_NOT_YET)/;
 
 /** Throws if the store cannot be demoted once it is read-only. It changes nothing. */
 export async function mustAllowDemotion(store: Store): Promise<void> {
   const reply = await store.call(Buffer.alloc(0), [...DEMOTE, "DRYRUN"]);
   if (!(reply instanceof RespError)) return;
   throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} cannot be demoted: ${sentence(reply.message)}`, {
-    advice: "That needs a sherd cluster with format level 7, and the permission +sherd.standby. Leave out --demote.",
+    advice: "That needs a sherd cluster, and the permission +sherd.standby. Leave out --demote.",
   });
 }
 
@@ -42,30 +40,15 @@ export async function siteOfSource(objects: ObjectStore, position: MirrorPositio
   return header === undefined ? [] : siteOf(timeline.mapOf(header));
 }
 
-type Warn = (line: string) => void;
-
-/** Returns the arguments that name the other site, or none if the store is too old for them. */
-async function optionFor(store: Store, otherSite: readonly RespEndpoint[], warn: Warn): Promise<string[]> {
-  if (otherSite.length === 0) return [];
-  const option = ["NODES", ...otherSite.flatMap(({ host, respPort }) => [host, String(respPort)])];
-  const reply = await store.call(Buffer.alloc(0), [...DEMOTE, "DRYRUN", ...option]);
-  // The demotion itself reports any other error.
-  if (!(reply instanceof RespError && TOO_OLD.test(reply.message))) return option;
-  warn(
-    `warning: ${store.name} needs format level 8 to name the other site's nodes. Until it is upgraded and this command is repeated, Lettuce, Predis and Redisson must not list it as a sentinel.`,
-  );
-  return [];
-}
-
-export async function demote(store: Store, otherSite: readonly RespEndpoint[], warn: Warn): Promise<void> {
-  await askTarget(store, ...DEMOTE, ...(await optionFor(store, otherSite, warn)));
+export async function demote(store: Store, otherSite: readonly RespEndpoint[]): Promise<void> {
+  const nodes = otherSite.flatMap(({ host, respPort }) => [host, String(respPort)]);
+  await askTarget(store, ...DEMOTE, ...(nodes.length === 0 ? [] : ["NODES", ...nodes]));
 }
 
 /** Demotes a standby. One that is demoted already keeps its connections, unless it must learn of other nodes. */
-export async function demoteOnce(standby: Store, source: readonly RespEndpoint[], warn: Warn): Promise<void> {
+export async function demoteOnce(standby: Store, source: readonly RespEndpoint[]): Promise<void> {
   await mustAllowDemotion(standby);
   const { demotedAt, otherSite } = await currentMapOf(standby);
-  const option = await optionFor(standby, source, warn);
-  if (demotedAt !== undefined && (option.length === 0 || isDeepStrictEqual(otherSite, source))) return;
-  await askTarget(standby, ...DEMOTE, ...option);
+  if (demotedAt !== undefined && (source.length === 0 || isDeepStrictEqual(otherSite, source))) return;
+  await demote(standby, source);
 }

@@ -148,7 +148,7 @@ class Follower {
       this.#hasSeenCheckpoint = true;
     }
     if (demotes === true)
-      await demoteOnce(store, await siteOfSource(objects, (this.#mirror as ArchiveMirror).position), notify);
+      await demoteOnce(store, await siteOfSource(objects, (this.#mirror as ArchiveMirror).position));
     const target = await StandbyTarget.claim(store, this.#owner, (latest) => {
       if (this.#endAt(latest) !== undefined) throw new StaleCheckpoint(`Another process has claimed ${store.name}.`);
       // Another mirror may have the keys in another order.

@@ -55,7 +55,7 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
   if (source !== undefined && objects !== undefined && job.demotes)
     await Store.using(source, retry, async (one) => {
       await new PromotionSource(one).identifiedMap(identityOf(await archivedMapOf(objects)), false);
-      await demote(one, site, (line) => monitor.warn(`${line}\n`));
+      await demote(one, site);
     });
   return users;
 }

@@ -80,7 +80,7 @@ class Promotion {
       // The command's own user may lose its rights on the target.
       const site = await siteOfTarget(this.#store);
       const promoted = await this.#release(await this.#claimAfterFence(found, objects, old));
-      if (demotes) await demote(store, site, (line) => monitor.warn(`${line}\n`));
+      if (demotes) await demote(store, site);
       return promoted;
     });
   }

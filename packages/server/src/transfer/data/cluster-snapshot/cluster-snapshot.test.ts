@@ -51,8 +51,6 @@ test("a backup passes tombstones in requests of limited work, and misses no key"
 test.for([
   ["a later format level", ["1-1", 0, LEVEL_NEWEST + 1, [], "cluster"], "the cluster's version of sherd"],
   ["a missing permission", new RespError("NOPERM no"), "+sherd.snapshot"],
-  ["an unfinished upgrade", new RespError("ERR SHERD_LEVEL_NOT_YET"), "upgrade is not finished"],
-  ["an old release", new RespError("ERR unknown command 'SHERD.SNAPSHOT'"), "upgrade is not finished"],
   ["an outage", new OutageTimeout("SHERD_OPERATION_FAILED", "It was unavailable."), "was unavailable"],
 ] as const)(
   "%s fails an export, with its cause and the option that does without a snapshot",

@@ -13,7 +13,7 @@ import { type Coverage, covering, EVERY_DATABASE } from "../coverage.ts";
 import type { IndexArgs, IndexEntry } from "../indexes/index-definition.ts";
 import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "../limits.ts";
 import type { Sink } from "../record.ts";
-import { bulksOf, type Command, isUnknownCommand, listOf, textOf } from "../store/replies.ts";
+import { bulksOf, type Command, listOf, textOf } from "../store/replies.ts";
 import { OutageTimeout, outageOf } from "../store/retrier.ts";
 import type { Store } from "../store/store.ts";
 import { runWorkers } from "../workers.ts";
@@ -87,8 +87,6 @@ export class ClusterSnapshot {
       throw new OutageTimeout(error.code, error.detail, { advice: WITHOUT_SNAPSHOT });
     });
     if (reply instanceof RespError) {
-      if (isUnknownCommand(reply) || reply.message.includes("SHERD_LEVEL_NOT_YET"))
-        throw noSnapshot(store, "The cluster's upgrade is not finished.", "Finish it (docs/guide/upgrade.md).");
       const remedy =
         reply.kind === "NOPERM" ? "The user needs the rules %R~* and +sherd.snapshot." : "Remove that cause.";
       throw noSnapshot(store, sentence(reply.message), remedy);

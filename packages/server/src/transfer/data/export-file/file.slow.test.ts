@@ -119,7 +119,7 @@ test("a damaged or foreign file delivers nothing, and the error names the line",
   }
 });
 
-test("likely mistakes in a hand-made file are warnings, because sherd 0.2.0 imports it", async () => {
+test("likely mistakes in a hand-made file are warnings", async () => {
   const lines = [
     '{"format":"sherd-export","version":1}',
     ...[0, -1, 1767225600, 1767225600000].map((time) => `{"key":"a","value":"","expiresAtMs":${time}}`),

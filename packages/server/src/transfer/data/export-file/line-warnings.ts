@@ -24,10 +24,7 @@ const otherDatabase = (database: number): string =>
   `"database" is ignored on the line of a key, so the key goes to database ${database}. ` +
   "Put the keys of each database into a section whose first line names it.";
 
-/**
- * Collects likely mistakes in a file that a person or another program has written. They are not errors, because sherd
- * 0.2.0 imports such files.
- */
+/** Collects likely mistakes in a file that a person or another program has written. They do not stop an import. */
 export class LineWarnings {
   readonly #byText = new Map<string, { readonly firstLine: number; lines: number }>();
 

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { EXPIRES_AT_MS_MAX, KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../../../core/base/index.ts";
+import { EXPIRES_AT_MS_MAX, KEY_BYTES_MAX } from "../../../core/base/index.ts";
+import { UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
 import type { DataRecord } from "../record.ts";
 import { textOf } from "../store/replies.ts";
 import { ChunkedValue, fieldExpiryOf, type Value } from "../values/value.ts";
@@ -79,12 +80,12 @@ test.each([
 
 test("the longest key with the longest string fits into a line", () => {
   const key = Buffer.alloc(KEY_BYTES_MAX, "\\");
-  const line = lineOf(key, Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX, '"'), Number.MAX_SAFE_INTEGER);
+  const line = lineOf(key, Buffer.alloc(UNSPLIT_STRING_BYTES_MAX, '"'), Number.MAX_SAFE_INTEGER);
   expect(line.length).toBeLessThan(LINE_BYTES_MAX);
   expect(parseLine(line).kind).toBe("key");
-  const longer = lineOf(key, Buffer.alloc(LEVEL_2_VALUE_BYTES_MAX + 1));
+  const longer = lineOf(key, Buffer.alloc(UNSPLIT_STRING_BYTES_MAX + 1));
   expect(() => parseLine(longer)).toThrow(
-    `"value" has ${LEVEL_2_VALUE_BYTES_MAX + 1} bytes; ${LEVEL_2_VALUE_BYTES_MAX} are allowed`,
+    `"value" has ${UNSPLIT_STRING_BYTES_MAX + 1} bytes; ${UNSPLIT_STRING_BYTES_MAX} are allowed`,
   );
 });
 

@@ -1,4 +1,3 @@
-import { LEVEL_NEWEST, rulesAt } from "../../../core/base/index.ts";
 import type { Extras } from "../extras/extras.ts";
 import { CHUNK_BYTES, UNSPOOLED_BYTES_MAX } from "../limits.ts";
 import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "../record.ts";
@@ -31,7 +30,6 @@ class SectionWriter implements Sink {
   readonly #write: Write;
   /** Its lists may grow until the end. */
   readonly #extras: Extras;
-  readonly #omitsHoles: boolean;
   #writtenIndexes = 0;
   /** Keeps the lines of a chunked value together. */
   readonly #mutex: WeightedSemaphore = new WeightedSemaphore(1);
@@ -40,7 +38,6 @@ class SectionWriter implements Sink {
 
   constructor(write: Write, extras: Extras) {
     this.#extras = extras;
-    this.#omitsHoles = rulesAt(extras.level ?? LEVEL_NEWEST).exportsSparseValues;
     this.#write = write;
   }
 
@@ -51,7 +48,7 @@ class SectionWriter implements Sink {
       lines.addText(this.#newIndexLines());
       for (const record of records) {
         const { value, database } = record;
-        const sparse = this.#omitsHoles ? asSparse(value) : undefined;
+        const sparse = asSparse(value);
         if (sparse === undefined && value instanceof ChunkedValue && TRANSFER_TYPES[value.type].module !== undefined)
           lines.addText(this.#enter(VERSION.modules, database));
         if (sparse !== undefined) await this.#addSparse(lines, record, sparse);
@@ -124,7 +121,7 @@ class SectionWriter implements Sink {
   /** The lines that must precede a line of this version and database. */
   #enter(version: number, database: number): string {
     const current = this.#section;
-    // The definitions have their own section, which can be deleted for an older release.
+    // The definitions have their own section.
     const fits = current.version === VERSION.indexes ? version === VERSION.indexes : current.version >= version;
     if (fits && current.database === database) return "";
     this.#section = { version, database, keys: 0, leftOut: new LeftOut() };

@@ -15,8 +15,6 @@ export interface Extras {
   readonly snapshotAtMs?: number | undefined;
   /** The id of the cluster that the snapshot was taken from. */
   readonly cluster?: string | undefined;
-  /** The format level of the snapshot. The release of that level must be able to read the export. */
-  readonly level?: Level | undefined;
   /** The databases in which expiry was suspended, if there were any. */
   readonly expirySuspended?: readonly number[] | undefined;
 }

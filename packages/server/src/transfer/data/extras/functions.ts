@@ -31,7 +31,7 @@ const HEADER_BYTES_MAX = 1_024;
 export async function readFunctions(store: Store): Promise<StoredFunctions> {
   const reply = await confirmingRefusal(() => store.call(ANY_KEY, ["FUNCTION", "LIST", "WITHCODE"]));
   const { kind, version = "0" } = store.topology;
-  if (isUnknownCommand(reply) && (kind === "sherd" || Number.parseInt(version, 10) < 7)) return { texts: [] };
+  if (isUnknownCommand(reply) && Number.parseInt(version, 10) < 7) return { texts: [] };
   // Proxies and hosted servers reject the command in their own words.
   if (reply instanceof RespError && reply.kind === "ERR" && kind !== "sherd")
     return { texts: [], refusal: sentence(reply.message) };
@@ -74,7 +74,7 @@ export async function storeFunctions(
  * The keys are still transferred if the user or the server cannot use functions. Any other error fails the transfer.
  */
 function refused({ name }: Store, action: string, { kind, message }: RespError): StoredFunctions {
-  const isUnavailable = kind === "NOPERM" || /unknown (sub)?command|older version/i.test(message);
+  const isUnavailable = kind === "NOPERM" || /unknown (sub)?command/i.test(message);
   if (isUnavailable) return { texts: [], refusal: sentence(message) };
   throw new SherdError("SHERD_OPERATION_FAILED", `${action} function libraries at ${name}: ${sentence(message)}`);
 }

@@ -21,10 +21,7 @@ export async function readScripts(store: Store): Promise<StoredScripts> {
   let cursor: readonly Uint8Array[] = [];
   for (;;) {
     const reply = await store.call(Buffer.alloc(0), ["SHERD.SCRIPTS", ...cursor]);
-    if (reply instanceof RespError) {
-      // An older sherd, or one whose upgrade is not finished, keeps no scripts.
-      return /unknown command|older version/.test(reply.message) ? { texts } : refused(store, "reading", reply);
-    }
+    if (reply instanceof RespError) return refused(store, "reading", reply);
     const namesAndTexts = bulksOf(reply);
     if (namesAndTexts.length === 0) return { texts };
     texts.push(...namesAndTexts.filter((_, at) => at % 2 === 1));

@@ -1,13 +1,13 @@
 /* Changes the aliases of a target's indexes. Each change can be repeated. */
 
 import { RespError } from "@sherd/client";
-import { textOf } from "../store/replies.ts";
+import { isUnknownCommand, textOf } from "../store/replies.ts";
 import { type IndexResult, type Lookup, refused } from "./index-result.ts";
-import { type Ask, indexNameIn, isUnknownIndex, lacksSearch } from "./read-indexes.ts";
+import { type Ask, indexNameIn, isUnknownIndex } from "./read-indexes.ts";
 
 export async function deleteAlias(change: Ask, alias: Uint8Array): Promise<RespError | undefined> {
   const reply = await change(["FT.ALIASDEL", alias]);
-  return reply instanceof RespError && !/does not exist/i.test(reply.message) && !lacksSearch(reply)
+  return reply instanceof RespError && !/does not exist/i.test(reply.message) && !isUnknownCommand(reply)
     ? reply
     : undefined;
 }
@@ -16,7 +16,7 @@ export async function deleteAlias(change: Ask, alias: Uint8Array): Promise<RespE
 export async function updateAlias(change: Ask, alias: Uint8Array, index: Uint8Array): Promise<RespError | undefined> {
   const reply = await change(["FT.ALIASUPDATE", alias, index]);
   if (!(reply instanceof RespError)) return undefined;
-  return lacksSearch(reply) ? new RespError("ERR the target has no aliases") : reply;
+  return isUnknownCommand(reply) ? new RespError("ERR the target has no aliases") : reply;
 }
 
 /** Returns the name of the index that an alias or a name stands for. */

@@ -27,16 +27,13 @@ export interface UnreadIndexes {
 
 export interface FoundIndexes extends UnreadIndexes {
   readonly definitions: readonly IndexEntry[];
-  /** The server has no search, or its upgrade is not finished. */
+  /** The server has no search. */
   readonly lacksSearch?: boolean;
 }
 
 export const NO_INDEXES: FoundIndexes = { definitions: [], leftOut: [] };
 export const ONLY_DATABASE_0 = "indexes work only in database 0";
 const NOT_FOUND = "FT.INFO does not find it, because it has just been dropped or its name is not UTF-8";
-
-export const lacksSearch = (reply: RespValue): boolean =>
-  isUnknownCommand(reply) || (reply instanceof RespError && reply.message.includes("SHERD_LEVEL_NOT_YET"));
 
 export const isUnknownIndex = (reply: RespValue): boolean =>
   reply instanceof RespError && /unknown index|no such index|index.* not found/i.test(reply.message);
@@ -90,7 +87,7 @@ export async function readIndexes(store: Store, servers: readonly Ask[] = server
   for (const ask of servers) {
     const names = await listIndexes(ask);
     if (names instanceof RespError)
-      return lacksSearch(names) ? { ...NO_INDEXES, lacksSearch: true } : { ...NO_INDEXES, refusal: names.message };
+      return isUnknownCommand(names) ? { ...NO_INDEXES, lacksSearch: true } : { ...NO_INDEXES, refusal: names.message };
     for (const name of names.filter((one) => !seen.has(textOf(one)))) {
       seen.add(textOf(name));
       const index = store.database === 0 ? await readIndex(ask, name) : IN_OTHER_DATABASE;

@@ -12,15 +12,7 @@ import {
   whyIndexRefused,
 } from "./index-definition.ts";
 import { type IndexResult, type Lookup, refused } from "./index-result.ts";
-import {
-  type Ask,
-  isUnknownIndex,
-  type LeftOutIndex,
-  lacksSearch,
-  ONLY_DATABASE_0,
-  readIndex,
-  serversOf,
-} from "./read-indexes.ts";
+import { type Ask, isUnknownIndex, type LeftOutIndex, ONLY_DATABASE_0, readIndex, serversOf } from "./read-indexes.ts";
 
 export interface StoredIndexes {
   /** The names of the indexes that the target now has as given. */
@@ -46,7 +38,7 @@ const refusedWith = ({ message }: RespError, consequence: string): IndexResult =
 /** Keeps the documents. It can be repeated. */
 export async function dropIndex(change: Ask, name: Uint8Array): Promise<RespError | undefined> {
   const reply = await change(["FT.DROPINDEX", name]);
-  return reply instanceof RespError && !isUnknownIndex(reply) && !lacksSearch(reply) ? reply : undefined;
+  return reply instanceof RespError && !isUnknownIndex(reply) && !isUnknownCommand(reply) ? reply : undefined;
 }
 
 /**
@@ -62,7 +54,7 @@ export async function createIndex(
   const [name] = args;
   // RediSearch 1 lacks this command. It would accept the definition, but index no keys.
   const listed = await ask(["FT._LIST"]);
-  if (listed instanceof RespError && lacksSearch(listed)) return refused(listed);
+  if (listed instanceof RespError && isUnknownCommand(listed)) return refused(listed);
   const reply = await change(["FT.CREATE", ...args]);
   if (!indexExists(reply)) return reply instanceof RespError ? refused(reply) : { kind: "same" };
   const found = await readIndex(ask, name);

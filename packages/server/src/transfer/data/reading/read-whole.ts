@@ -13,9 +13,8 @@ export async function readAtomically(
   source: Source,
   key: Uint8Array,
   reads: readonly Command[],
-  method?: "watch",
 ): Promise<KeyReplies | Attempt> {
-  const result = await source.readAtomically([key], () => reads, method);
+  const result = await source.readAtomically([key], () => reads);
   if (result === "changed") return { status: "changed" };
   const found = result instanceof RespError ? undefined : (result[0] as KeyReplies);
   if (found?.exists === false) return { status: "gone" };

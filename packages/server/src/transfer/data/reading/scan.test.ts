@@ -35,12 +35,6 @@ test("a key is found although its slot has moved to a shard that another node le
   expect(await scanned((options, reply) => (options.endsWith("SHARDS ALL") ? reply : nothing))).toEqual(["a"]);
 });
 
-test("an older release is scanned without the option that it does not know", async () => {
-  expect(await scanned((options, reply) => (options.includes("SHARDS") ? "-ERR syntax error\r\n" : reply))).toEqual([
-    "a",
-  ]);
-});
-
 /** Opens a cluster of one server, which replies to HELLO with these fields. */
 async function openCluster(hello: readonly string[], handler: FakeHandler, notices: string[] = []): Promise<Store> {
   const server: FakeServer = await FakeServer.start((args, connection) => {

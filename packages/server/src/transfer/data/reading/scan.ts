@@ -49,7 +49,7 @@ export async function scanAllKeys(store: Store, take: TakeKeys): Promise<Coverag
  * Redis Cluster migrates keys one by one. A key that moves to a master that was already scanned would be missed.
  *
  * Returns the error if a master refuses CLUSTER NODES, without which only completed migrations are detected. That does
- * not fail the scan, because sherd 0.2.0 accepts a user without this permission.
+ * not fail the scan.
  */
 async function mustNotMoveSlots(store: Store): Promise<RespError | undefined> {
   const { slots } = store.topology;
@@ -103,27 +103,14 @@ function splitRanges(ranges: readonly Range[]): Range[] {
 
 /**
  * Scans a slot range of a sherd cluster. A cursor is a slot and a position in it. SHARDS ALL makes the node read the
- * slots wherever they have moved. Older releases lack that option, and their slots do not move.
- *
- * On the cluster port, an older node returns keys only for the shards that it leads, so each SCAN is sent between two
- * reads of the shard. If both succeed, the node is the leader and the reply to SCAN is complete. If the leader has
- * moved, the whole pipeline is redirected.
+ * slots wherever they have moved.
  */
 async function scanSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<Range[]> {
-  const witness = keyInSlot(from);
+  const routingKey = keyInSlot(from);
   let last: Uint8Array | undefined;
-  let scope = ["SHARDS", "ALL"];
   for (let cursor = String(from); ; ) {
-    const replies = await store.pipeline(witness, [
-      ["EXISTS", witness],
-      ["SCAN", cursor, "COUNT", String(SCAN_COUNT), ...scope],
-      ["EXISTS", witness],
-    ]);
-    if (scope.length > 0 && replies[1] instanceof RespError && replies[1].message === "ERR syntax error") {
-      scope = [];
-      continue;
-    }
-    const step = parseScanReply(replies[1], store.name);
+    const reply = await store.call(routingKey, ["SCAN", cursor, "COUNT", String(SCAN_COUNT), "SHARDS", "ALL"]);
+    const step = parseScanReply(reply, store.name);
     const keys: Uint8Array[] = [];
     for (const key of step.keys) {
       // A new leader restarts a slot that was scanned halfway. The keys of a slot come in byte order.

@@ -89,14 +89,9 @@ export class Source {
   async whyUnavailable(role: "source" | "target", key: Uint8Array, probe: Command): Promise<string | undefined> {
     const name = textOf(probe[0]);
     const id = `${role} ${name}`;
-    // During an upgrade sherd answers new reads at once, but a script knows only the commands of its format level.
-    const needsLevel = role === "target" && this.store.topology.kind === "sherd";
-    const command = needsLevel ? ["EVAL", "return redis.pcall(unpack(ARGV))", "1", key, ...probe] : probe;
-    if (!this.#probes.has(id)) this.#probes.set(id, this.store.call(key, command));
+    if (!this.#probes.has(id)) this.#probes.set(id, this.store.call(key, probe));
     const reply = await this.#probes.get(id);
     if (!(reply instanceof RespError)) return undefined;
-    if (needsLevel && /unknown (redis )?command/i.test(reply.message))
-      return "JSON documents and Bloom filters need sherd 0.4.0 at the target, and `sherd cluster upgrade --finish`";
     if (isUnknownCommand(reply))
       return `the ${role} has no command ${name}; this type needs sherd, or Redis with its module`;
     const isGeneral = reply.message.includes("permissions to run");
@@ -135,11 +130,11 @@ export class Source {
   async readAtomically(
     keys: readonly Uint8Array[],
     readsOf: (key: Uint8Array) => readonly Command[],
-    method: "transaction" | "watch" = "transaction",
   ): Promise<KeyReplies[] | RespError | "changed"> {
     const reads = keys.flatMap((key) => [...readsOf(key), ...this.expiryCommands(key)]);
-    const usesWatch = method === "watch" || this.#refusesTransactions;
-    const replies = await (usesWatch ? this.#readWithWatch(keys, reads) : this.#readInTransaction(keys, reads));
+    const replies = await (this.#refusesTransactions
+      ? this.#readWithWatch(keys, reads)
+      : this.#readInTransaction(keys, reads));
     if (replies === "changed" || replies instanceof RespError) return replies;
     const each = reads.length / keys.length;
     return keys.map((key, at) => this.parseKeyReplies(key, replies.slice(at * each, (at + 1) * each)));

@@ -9,7 +9,7 @@ import { keyInSlot, keyOfEachServer } from "./slot-keys.ts";
 import { leadersOf, type Store } from "./store.ts";
 
 const INFO = ["INFO", "keyspace"] as const;
-/** How Redis, Garnet, sherd 0.1.0 and proxies say that they have no such database. */
+/** How Redis, Garnet and proxies say that they have no such database. */
 const NO_SUCH_DATABASE = /^ERR.*(out of range|invalid (DB|database) index|SELECT is not allowed|unknown command)/i;
 /** A server that accepts this number ignores SELECT, as Kvrocks does. */
 const IMPOSSIBLE_DATABASE = 2 ** 31 - 1;
@@ -67,7 +67,7 @@ async function mayHaveKeys(store: Store, database: number, counts: KeyCounts | u
       return selected.kind === "NOPERM" || NO_SUCH_DATABASE.test(selected.message) ? false : selected;
     });
   });
-  // An error that is no outage, such as that of an older release for SHARDS ALL, leaves the question open.
+  // An error that is no outage leaves the question open.
   return result !== false;
 }
 

@@ -14,10 +14,10 @@ async function open(replies: (port: number) => Record<string, string>, password 
   return store;
 }
 
-test("a cluster of an old release is recognized after its leader has changed", async () => {
+test("a cluster that hides its map is recognized after its leader has changed", async () => {
   const ledBy = (...ids: string[]) =>
     open((port) => ({
-      HELLO: array(bulk("sherd_version"), bulk("0.1.0")),
+      HELLO: array(bulk("sherd_version"), bulk("0")),
       CLUSTER: array(array(integer(0), integer(16_383), ...ids.map((id) => array(bulk(""), integer(port), bulk(id))))),
     }));
   const before = await ledBy("a", "b");

@@ -42,7 +42,7 @@ async function haveOtherDirectories(one: Store, other: Store): Promise<boolean> 
   return mine.length > 0 && theirs.length > 0 && !mine.some((id) => theirs.includes(id));
 }
 
-/** Returns none if the user may not read the cluster map, or if the release does not provide it. */
+/** Returns none if the user may not read the cluster map. */
 async function directoriesOf(store: Store): Promise<string[]> {
   const [map] = listOf(await store.call(ANY_KEY, ["SHERD.ARCHIVE", "MAP"]));
   if (!(map instanceof Uint8Array)) return [];

@@ -10,7 +10,7 @@ import type { Store } from "./store.ts";
  * forward a command to the right leader, or to the coordinator if its keys are no longer in one shard.
  */
 export class ShardBatches {
-  /** False once the store has refused the command, for example because of its release, its format level or an ACL. */
+  /** False once the store has refused the command, for example because of an ACL. */
   isAvailable: boolean;
   readonly #store: Store;
   /** The number of each slot's range in the slot map. */

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { addressName, keySlot } from "@sherd/client";
-import { hashTagOfSlot, LEVEL_2_REQUEST_LIMITS } from "../../../core/base/index.ts";
+import { hashTagOfSlot, KEY_BYTES_MAX } from "../../../core/base/index.ts";
 import type { Store } from "./store.ts";
 
 /* Key names that are made to fall into a given slot. */
@@ -21,9 +21,9 @@ const RUN_ID = randomBytes(8).toString("hex");
 let stagingNames = 0;
 /**
  * A staging key starts with at most this much of the real key. That leaves space for a hash tag, the marker, the run's
- * id and two counters, even within the key length limit of a target that is not upgraded.
+ * id and two counters.
  */
-const STAGING_PREFIX_BYTES_MAX = LEVEL_2_REQUEST_LIMITS.keyBytesMax - 80;
+const STAGING_PREFIX_BYTES_MAX = KEY_BYTES_MAX - 80;
 const OPENING_BRACE = 0x7b;
 
 /**

@@ -15,7 +15,7 @@ import {
   itemsOf,
   withFieldExpiry,
 } from "../values/value.ts";
-import { addCommand, batchesOf, readAll, scanMembers, whyMemberTooLarge } from "./members.ts";
+import { addCommand, batchesOf, readAll, scanMembers } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { LeafCheck, TransferType } from "./transfer-type.ts";
 
@@ -58,8 +58,8 @@ export const hashType: TransferType = {
     }));
     return { type: "hash", count: hash.count, earliestExpiryMs, fields };
   },
-  whyUnstorable: async (value, target, key) =>
-    value.widestItem > 2 && !target.hasFieldExpiry ? NO_FIELD_EXPIRY_REASON : whyMemberTooLarge(value, target, key),
+  whyUnstorable: (value, target) =>
+    value.widestItem > 2 && !target.hasFieldExpiry ? NO_FIELD_EXPIRY_REASON : undefined,
   *commands(value, { cutoffMs }) {
     for (const batch of batchesOf(value)) {
       const nowMs = cutoffMs();

@@ -1,7 +1,7 @@
 import { textOf } from "../store/replies.ts";
 import { digestOfFacts } from "../values/digest.ts";
 import { firstPart } from "../values/value.ts";
-import { addCommands, byRange, readAll, storedElements, whyMemberTooLarge } from "./members.ts";
+import { addCommands, byRange, readAll, storedElements } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
@@ -12,7 +12,6 @@ export const listType: TransferType = {
   readItems: byRange(1, "LLEN", "LRANGE"),
   ...storedElements("list", "ordered", ({ value }) => [value]),
   toSource: (value) => ({ type: "list", count: value.count, members: value.map(firstPart) }),
-  whyUnstorable: whyMemberTooLarge,
   commands: (value) => addCommands("rpush", [0], value),
   digest: (value) => digestOfFacts(value, ([member], index) => [[String(index), textOf(member)]]),
 };

@@ -7,7 +7,6 @@ import { collected, readAtomically } from "../reading/read-whole.ts";
 import type { Attempt, Source } from "../reading/source.ts";
 import { bulksOf, type Command, requireInteger, textOf, type Word } from "../store/replies.ts";
 import { type Chunk, ChunkedValue, filled, type Item, itemsOf } from "../values/value.ts";
-import { whyTooLarge } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
 /* What hashes, lists, sets and sorted sets have in common. `size` is the number of parts that an item has in a reply. */
@@ -80,9 +79,6 @@ export const storedElements = (
     }),
   check: (value) => value.trees(),
 });
-
-export const whyMemberTooLarge: TransferType["whyUnstorable"] = (value, { store }, key) =>
-  whyTooLarge(store, key, value.largestItemBytes, "members");
 
 /** Splits the items into batches for one command each. */
 export function* batchesOf(value: ChunkedValue): Generator<Chunk> {

@@ -1,7 +1,7 @@
 import { textOf } from "../store/replies.ts";
 import { digestOfFacts } from "../values/digest.ts";
 import { firstPart } from "../values/value.ts";
-import { addCommands, readAll, scanMembers, storedElements, whyMemberTooLarge } from "./members.ts";
+import { addCommands, readAll, scanMembers, storedElements } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
@@ -12,7 +12,6 @@ export const setType: TransferType = {
   readItems: (reader, add) => scanMembers(reader, 1, ["SCARD", "SSCAN"], (items) => items.forEach(add)),
   ...storedElements("set", "unordered", ({ name }) => [name]),
   toSource: (value) => ({ type: "set", count: value.count, members: value.map(firstPart) }),
-  whyUnstorable: whyMemberTooLarge,
   commands: (value) => addCommands("sadd", [0], value),
   digest: (value) => digestOfFacts(value, ([member]) => [[textOf(member)]]),
 };

@@ -3,7 +3,7 @@ import { quoted } from "../export-file/json-bytes.ts";
 import { textOf } from "../store/replies.ts";
 import { digestOfFacts } from "../values/digest.ts";
 import { firstPart, type Item, scoreText } from "../values/value.ts";
-import { addCommands, byRange, readAll, storedElements, whyMemberTooLarge } from "./members.ts";
+import { addCommands, byRange, readAll, storedElements } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
@@ -31,7 +31,6 @@ export const sortedSetType: TransferType = {
     count: value.count,
     members: value.map((item) => ({ member: firstPart(item), score: scoreOf(item) })),
   }),
-  whyUnstorable: whyMemberTooLarge,
   checkItems: () => ({ add: whyInvalid }),
   commands: (value) => addCommands("zadd", [1, 0], value),
   digest: (value) => digestOfFacts(value, (item) => [[textOf(item[0]), String(scoreOf(item))]]),

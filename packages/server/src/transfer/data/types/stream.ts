@@ -25,11 +25,8 @@ import {
   stepsOf,
 } from "../values/stream-steps.ts";
 import { type ChunkedValue, filled, type Item } from "../values/value.ts";
-import { estimateByCount, whyTooLarge } from "./sizes.ts";
+import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
-
-/** The name and the id in the step of a stream entry do not count towards the entry's size limit. */
-const STEP_OVERHEAD_BYTES = 64;
 
 export const streamType: TransferType = {
   lineForm: "steps",
@@ -40,8 +37,7 @@ export const streamType: TransferType = {
   fromPages: (walk) => filled("stream", (value) => readStoredStream(walk, value)),
   check: (value) => value.trees(),
   toSource: (value, nowMs) => ({ type: "stream", entries: () => entriesOf(value), state: stateOf(value, nowMs) }),
-  whyUnstorable: async (value, { store }, key) =>
-    whyTooWide(value) ?? whyTooLarge(store, key, value.largestItemBytes - STEP_OVERHEAD_BYTES, "members"),
+  whyUnstorable: whyTooWide,
   checkItems: ({ hasCounters }) => new StreamCheck(hasCounters),
   commands: (value, { hasCounters }) => commandsOfSteps(value.items(), hasCounters),
   digest: (value) => digestOfFacts(value, (step) => factsOfStep(step.map(textOf))),

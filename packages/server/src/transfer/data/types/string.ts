@@ -1,3 +1,4 @@
+import { STRING_BYTES_MAX } from "../../../core/base/index.ts";
 import { RowKind } from "../../../core/storage/store/index.ts";
 import { CHUNK_BYTES, UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
 import { readAtomically } from "../reading/read-whole.ts";
@@ -6,7 +7,7 @@ import { requireInteger } from "../store/replies.ts";
 import { digestOfPieces } from "../values/digest.ts";
 import { extentsOf } from "../values/holes.ts";
 import { type ChunkedValue, filled, firstPart } from "../values/value.ts";
-import { lengthOf, whyTooLarge } from "./sizes.ts";
+import { lengthOf } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
 export const stringType: TransferType = {
@@ -33,7 +34,10 @@ export const stringType: TransferType = {
   },
   check: (value) => value.stringPages(),
   toSource: (value) => ({ type: "string", length: value.bytes, pieces: value.map(firstPart) }),
-  whyUnstorable: (value, { store }, key) => whyTooLarge(store, key, value.bytes, "strings"),
+  whyUnstorable: ({ bytes }, { store }) =>
+    store.topology.kind === "sherd" && bytes > STRING_BYTES_MAX
+      ? `the target stores strings of up to ${STRING_BYTES_MAX} bytes`
+      : undefined,
   *commands(value) {
     if (value.holeBytes === 0) yield* value.map((piece) => ["append", ...piece]);
     else for (const range of rangesOf(value)) yield ["setrange", ...range];
@@ -49,10 +53,7 @@ export function* rangesOf(value: ChunkedValue): Generator<readonly [offset: stri
 
 async function readString(source: Source, key: Uint8Array): Promise<Attempt> {
   // One byte more than the limit shows that the string has grown beyond it.
-  const reads = [["GETRANGE", key, "0", String(UNSPLIT_STRING_BYTES_MAX)]];
-  let found = await readAtomically(source, key, reads);
-  // The longest strings exceed the limit that sherd 0.1.0 has for the replies of a transaction.
-  if ("status" in found && found.status === "too-large") found = await readAtomically(source, key, reads, "watch");
+  const found = await readAtomically(source, key, [["GETRANGE", key, "0", String(UNSPLIT_STRING_BYTES_MAX)]]);
   if ("status" in found) return found;
   const value = found.replies[0] as Uint8Array;
   if (value.length > UNSPLIT_STRING_BYTES_MAX) return { status: "too-large" };

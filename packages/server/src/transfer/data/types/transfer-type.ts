@@ -28,7 +28,11 @@ export interface TransferType {
   /** Presents a value to the RDB encoder. A large value is read from its temporary file several times. */
   toSource(value: ChunkedValue, nowMs: number): ValueSource;
   /** The reason for leaving the key out, if the target cannot hold its value. */
-  whyUnstorable(value: ChunkedValue, target: Source, key: Uint8Array): Promise<string | undefined>;
+  whyUnstorable?(
+    value: ChunkedValue,
+    target: Source,
+    key: Uint8Array,
+  ): Promise<string | undefined> | string | undefined;
   /** Begins to check one value of a file. Only for a type whose items a server may refuse for what they contain. */
   readonly checkItems?: (options: Pick<BuildOptions, "hasCounters">) => ItemCheck;
   /** The commands, without the key, that build the value. */

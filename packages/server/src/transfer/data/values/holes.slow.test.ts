@@ -1,7 +1,6 @@
 import { Readable } from "node:stream";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { firstLevelOf } from "../../../core/base/index.ts";
 import { readInput } from "../export-file/read-file.ts";
 import { writeLines } from "../export-file/write-lines.ts";
 import { NO_EXTRAS } from "../extras/extras.ts";
@@ -11,13 +10,12 @@ import { holesOf } from "./holes.ts";
 import { ChunkedValue, disposeValue, type Value } from "./value.ts";
 
 const MIB = 1024 * 1024;
-const LEVEL = firstLevelOf("exportsSparseValues");
 
-async function exported(value: Value, level = LEVEL): Promise<string> {
+async function exported(value: Value): Promise<string> {
   let text = "";
   const records = [{ database: 0, key: Buffer.from("k"), value, expiresAtMs: undefined }];
   const write = async (bytes: string | Uint8Array) => void (text += Buffer.from(bytes).toString());
-  await writeLines(write, (sink) => sink.take(records), { ...NO_EXTRAS, level });
+  await writeLines(write, (sink) => sink.take(records), NO_EXTRAS);
   return text;
 }
 
@@ -50,16 +48,15 @@ test("a string with any runs of zeros survives an export", async () => {
   );
 });
 
-test.each([LEVEL - 1, LEVEL])("holes survive the temporary file, and a snapshot of level %i", async (level) => {
+test("holes survive the temporary file and the export", async () => {
   const pieces = Array.from({ length: 10 }, () => [Buffer.alloc(MIB, "x"), ...holesOf(MIB + 1)]).flat();
   const text = await exported(
     new ChunkedValue(
       "string",
       pieces.map((piece) => [piece]),
     ),
-    level,
   );
-  expect([text.includes('"version":5'), text.length < 11 * MIB]).toEqual([level === LEVEL, level === LEVEL]);
+  expect([text.includes('"version":5'), text.length < 11 * MIB]).toEqual([true, true]);
   expect(await digestIn(text)).toBe(digestOf(Buffer.concat(pieces), 0));
 });
 

@@ -1,5 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { LEVEL_2_REQUEST_LIMITS, SherdError } from "../../../core/base/index.ts";
+import { SherdError } from "../../../core/base/index.ts";
 import { IN_FLIGHT_BYTES_MAX } from "../limits.ts";
 import { Reader } from "../reading/read.ts";
 import { Source } from "../reading/source.ts";
@@ -165,9 +165,8 @@ export class Writer implements Sink {
   }
 
   #commandOf(record: DataRecord): Command | undefined {
-    const { key, value } = record;
+    const { value } = record;
     const replaces = this.#existing === "replace";
-    if (key.length > LEVEL_2_REQUEST_LIMITS.keyBytesMax) return undefined;
     const keepsHoles = this.#store.topology.kind === "sherd" || value instanceof ChunkedValue;
     const sparse = keepsHoles ? sparseSetCommand(record, replaces) : undefined;
     if (sparse !== undefined) return sparse;
@@ -183,7 +182,7 @@ export class Writer implements Sink {
       const { record, result } = call;
       if (result === "OK") this.written.stored += 1;
       else if (result === null || (result instanceof RespError && result.kind === "BUSYKEY")) existing.push(call);
-      // The user may not run the script for a sparse string, or it exceeds the limits of an older release.
+      // The user may not run the script for a sparse string, or it exceeds the limits of a script.
       else if (result instanceof RespError && call.command[0] === "EVAL")
         (FORBIDDEN.test(result.message) ? forbidden : refused).push(record);
       else if (result instanceof RespError && record.value instanceof ChunkedValue) {
@@ -217,8 +216,7 @@ export class Writer implements Sink {
       return;
     }
     const reason =
-      (await whyKeyTooLong(key, source.store)) ??
-      (value instanceof ChunkedValue ? await TRANSFER_TYPES[value.type].whyUnstorable(value, source, key) : undefined);
+      value instanceof ChunkedValue ? await TRANSFER_TYPES[value.type].whyUnstorable?.(value, source, key) : undefined;
     if (reason !== undefined) return this.leaveOut({ ...record, reason });
 
     let sends = 0;
@@ -272,14 +270,6 @@ const hasExpired = ({ expiresAtMs }: DataRecord, nowMs: number): boolean =>
 /** Rejects only when all work has ended, so that no write outlives its values or its share of the budget. */
 async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
-}
-
-async function whyKeyTooLong(key: Uint8Array, store: Store): Promise<string | undefined> {
-  const { keyBytesMax } = LEVEL_2_REQUEST_LIMITS;
-  if (store.topology.kind !== "sherd" || key.length <= keyBytesMax) return undefined;
-  const reply = await store.call(key, ["EXISTS", key]);
-  if (!(reply instanceof RespError) || !/key is \d+ bytes long/.test(reply.message)) return undefined;
-  return `the target stores keys of up to ${keyBytesMax} bytes until it is upgraded`;
 }
 
 async function storeRecord(
