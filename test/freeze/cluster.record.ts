@@ -10,25 +10,24 @@ import { writeEveryType } from "../harness/every-type.ts";
 import { run } from "../harness/external-programs.ts";
 import {
   type Acknowledged,
-  KILLED_DATABASES,
+  databasesOf,
+  hasCoordinator,
   KILLED_RELEASES,
   recordingOf,
   storableContentsOf,
   unfinishedWorkIn,
   type Writer,
 } from "../harness/killed-cluster.ts";
-import { levelOf, releasedSherd } from "../harness/released.ts";
+import { releasedSherd } from "../harness/released.ts";
 
 /** No recorded key may expire while tests still use the file. */
 const FAR_MS = Date.UTC(2200, 0);
 /** The directories remember these addresses, and no other test uses them. */
 const HOSTS = ["127.0.9.1", "127.0.9.2", "127.0.9.3"];
-/** Two-phase commit, moves of slots and TTLs of fields exist from this level on. */
-const CROSS_SHARD_LEVEL = 3;
 /** A kill does not always hit a prepared batch. */
 const ATTEMPTS_MAX = 6;
-/** The strings are so large that a move at the lowest rate takes more than a minute. They compress well. */
-const [BULK_KEYS, BULK_BYTES] = [300, 100_000];
+/** The strings are so large that a move at the lowest rate takes half a minute. They compress well. */
+const [BULK_KEYS, BULK_BYTES] = [90, 100_000];
 
 async function connect({ firstNode: { host, respPort: port } }: ProcessCluster): Promise<RespConnection> {
   const connection = await RespConnection.open({ host, port, inflightMax: 10_000 });
@@ -56,16 +55,16 @@ async function awaitWrites(writers: readonly Writer[]): Promise<void> {
   await expect.poll(done).toBeGreaterThan(writers.length / 2);
 }
 
-async function fill(cluster: ProcessCluster, database: number, level: number): Promise<void> {
+async function fill(cluster: ProcessCluster, database: number, hasEveryType: boolean): Promise<void> {
   const connection = await connect(cluster);
   if (database !== 0) await ask(connection, `SELECT ${database}`);
-  if (level >= CROSS_SHARD_LEVEL) await writeEveryType(connection, 100, FAR_MS);
+  if (hasEveryType) await writeEveryType(connection, 100, FAR_MS);
   for (let at = 0; at < 100; at += 1) await ask(connection, `SET string:${at} ${at} PXAT ${FAR_MS}`);
 }
 
 for (const release of KILLED_RELEASES) {
-  const [file, level] = [recordingOf(release), levelOf(release)];
-  const hasCoordinator = level >= CROSS_SHARD_LEVEL;
+  const file = recordingOf(release);
+  const isCoordinated = hasCoordinator(release);
 
   test.skipIf(existsSync(file))(`records three killed nodes of ${release}`, { retry: ATTEMPTS_MAX - 1 }, async () => {
     const program = await releasedSherd(release);
@@ -78,22 +77,22 @@ for (const release of KILLED_RELEASES) {
       const { code, output } = await run(process.execPath, [program, "cluster", ...args, ...at]);
       expect(code, output).toBe(0);
     };
-    await fill(cluster, 0, level);
+    await fill(cluster, 0, isCoordinated);
     const connection = await connect(cluster);
     for (let at = 0; at < BULK_KEYS; at += 1)
       await ask(connection, `SET bulk:${at} ${`${at}`.padEnd(BULK_BYTES, "x")}`);
     // A clean restart puts these keys into the store. The later ones are only in the logs.
     await Promise.all(cluster.names.map((name) => cluster.terminate(name)));
     await cluster.startAll();
-    const databases = level === 1 ? [0] : KILLED_DATABASES;
-    for (const database of databases.slice(1)) await fill(cluster, database, level);
+    const databases = databasesOf(release);
+    for (const database of databases.slice(1)) await fill(cluster, database, isCoordinated);
     const contents = await storableContentsOf(respPort, databases, host);
 
-    if (hasCoordinator) await admin("reshard", "--shards", "3", "--rate", "0.1");
+    if (isCoordinated) await admin("reshard", "--shards", "3", "--rate", "0.1");
     const startWriters = async (name: string): Promise<{ writers: Writer[]; ended: Promise<unknown> }> => {
       const writers = Array.from({ length: 16 }, (_, at) => {
         // The tags `a` and `b` are in different shards.
-        const keys = hasCoordinator && at % 4 > 0 ? [`{a}${name}:${at}`, `{b}${name}:${at}`] : [`${name}:${at}`];
+        const keys = isCoordinated && at % 4 > 0 ? [`{a}${name}:${at}`, `{b}${name}:${at}`] : [`${name}:${at}`];
         return { keys, acknowledged: 0 };
       });
       const ended = Promise.all(writers.map(async (writer) => write(await connect(cluster), writer)));
@@ -111,8 +110,8 @@ for (const release of KILLED_RELEASES) {
 
     expect(await unfinishedWorkIn(cluster.names.map((name) => cluster.dataOf(name)))).toEqual({
       hasUnequalTails: true,
-      hasPreparedBatch: hasCoordinator,
-      hasMovingSlot: hasCoordinator,
+      hasPreparedBatch: isCoordinated,
+      hasMovingSlot: isCoordinated,
     });
     const acknowledged: Acknowledged = { contents, writers: [...early.writers, ...late.writers] };
     writeFileSync(join(cluster.directory, "acknowledged.json"), JSON.stringify(acknowledged));

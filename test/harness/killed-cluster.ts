@@ -7,11 +7,24 @@ import { Opcode } from "../../packages/server/dist/core/execution/state-machine/
 import { commandsFrom } from "../../packages/server/dist/transfer/stopped/logged-commands.js";
 import { withScratchStores } from "../../packages/server/dist/transfer/stopped/replay.js";
 import { contentsOf } from "./contents.ts";
-import type { Release } from "./released.ts";
+import { levelOf, type Release } from "./released.ts";
 
-/** The releases of which `test/freeze/cluster.record.ts` has recorded three killed nodes. */
-export const KILLED_RELEASES: readonly Release[] = ["0.10.0"];
-export const KILLED_DATABASES: readonly number[] = [0, 5];
+/** The releases of which `test/freeze/cluster.record.ts` has recorded three killed nodes: one for each level. */
+export const KILLED_RELEASES: readonly Release[] = [
+  "0.1.0",
+  "0.2.0",
+  "0.3.0",
+  "0.4.0",
+  "0.5.0",
+  "0.6.0",
+  "0.7.0",
+  "0.9.0",
+  "0.10.0",
+];
+/** Level 1 has only one database. */
+export const databasesOf = (release: Release): readonly number[] => (levelOf(release) === 1 ? [0] : [0, 5]);
+/** Two-phase commit, moves of slots and TTLs of fields exist from level 3 on. */
+export const hasCoordinator = (release: Release): boolean => levelOf(release) >= 3;
 
 /** A client that has incremented all its keys in each write, one write at a time. One more may have taken effect. */
 export interface Writer {
