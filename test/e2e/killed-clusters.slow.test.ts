@@ -1,16 +1,20 @@
-import { readFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { RespConnection } from "@sherd/client";
 import { type ClusterSpec, ProcessCluster, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
 import {
   type Acknowledged,
-  KILLED_DATABASES,
+  databasesOf,
+  hasCoordinator,
   KILLED_RELEASES,
   storableContentsOf,
   unfinishedWorkIn,
   unpack,
 } from "../harness/killed-cluster.ts";
+import { LAST_RELEASE, levelOf, type Release } from "../harness/released.ts";
 
 /** Each writer's keys must have its acknowledged writes, and at most one more. */
 function expectWrites(found: Record<string, unknown>, { contents, writers }: Acknowledged): void {
@@ -25,37 +29,105 @@ function expectWrites(found: Record<string, unknown>, { contents, writers }: Ack
   for (const [key, value] of Object.entries(expected)) expect(found[key], key).toEqual(value);
 }
 
+/** Unpacks the stopped nodes of a release. Node 3 was killed first and has the shortest logs, and node 1 the longest. */
+async function recorded(release: Release) {
+  const directory = newDirectory();
+  unpack(release, directory);
+  const json = (name: string): unknown => JSON.parse(readFileSync(join(directory, name), "utf8"));
+  const cluster = new ProcessCluster(json("cluster.json") as ClusterSpec, { directory });
+  onTestFinished(() => cluster.dispose());
+  await cluster.moveAll(cluster.names.map(() => "127.0.0.1"));
+  const cli = (...args: readonly string[]) => sherd(...args, "--http-port", `${cluster.firstNode.httpPort}`);
+  return {
+    cluster,
+    cli,
+    acknowledged: json("acknowledged.json") as Acknowledged,
+    async admin(...args: readonly string[]): Promise<string> {
+      const { code, output } = await cli("cluster", ...args);
+      expect(code, output).toBe(0);
+      return output;
+    },
+    read: (name: string) => storableContentsOf(cluster.node(name).respPort, databasesOf(release)),
+    async call(name: string, ...command: readonly string[]): Promise<string> {
+      const connection = await RespConnection.open({ host: "127.0.0.1", port: cluster.node(name).respPort });
+      onTestFinished(() => connection.destroy());
+      const reply = await connection.call(command);
+      return typeof reply === "object" && reply !== null && "message" in reply ? reply.message : String(reply);
+    },
+    levelIn: (name: string): number => (json(`data/${name}/identity.json`) as { format: number }).format,
+  };
+}
+
 test.each(KILLED_RELEASES)(
   "three killed nodes of %s keep all acknowledged writes, and complete their batch and their move",
   async (release) => {
-    const directory = newDirectory();
-    unpack(release, directory);
-    const json = (name: string): unknown => JSON.parse(readFileSync(join(directory, name), "utf8"));
-    const acknowledged = json("acknowledged.json") as Acknowledged;
-    const cluster = new ProcessCluster(json("cluster.json") as ClusterSpec, { directory });
-    onTestFinished(() => cluster.dispose());
+    const { cluster, acknowledged, admin, read } = await recorded(release);
     expect(await unfinishedWorkIn(cluster.names.map((name) => cluster.dataOf(name)))).toEqual({
       hasUnequalTails: true,
-      hasPreparedBatch: true,
-      hasMovingSlot: true,
+      hasPreparedBatch: hasCoordinator(release),
+      hasMovingSlot: hasCoordinator(release),
     });
 
-    await cluster.moveAll(cluster.names.map(() => "127.0.0.1"));
     await cluster.startAll();
-    const admin = async (...args: readonly string[]): Promise<void> => {
-      const { code, output } = await sherd("cluster", ...args, "--http-port", `${cluster.firstNode.httpPort}`);
-      expect(code, output).toBe(0);
-    };
-    // The node that was killed first has the shortest logs.
-    const read = (): Promise<Record<string, unknown>> =>
-      storableContentsOf(cluster.node("node-3").respPort, KILLED_DATABASES);
-    const found = await read();
+    const found = await read("node-3");
     expectWrites(found, acknowledged);
+    // Only the last release can be rolled back to.
+    expect(await admin("upgrade")).toContain(release === LAST_RELEASE ? "can still be downgraded" : "is enabled");
 
     // The recorded move has the lowest rate.
     await admin("reshard", "--shards", "3", "--rate", "32", "--wait");
     await admin("upgrade", "--finish");
     await admin("verify");
-    expect(await read()).toEqual(found);
+    expect(await read("node-3")).toEqual(found);
   },
 );
+
+/** The names and hashes of the WAL's segments. */
+const segmentsIn = (directory: string): string[] =>
+  readdirSync(join(directory, "log"))
+    .filter((name) => name !== "position")
+    .map(
+      (name) =>
+        `${name} ${createHash("sha1")
+          .update(readFileSync(join(directory, "log", name)))
+          .digest("hex")}`,
+    );
+
+test("an old cluster answers LOADING and keeps its level until its missing node is named, which may still return", async () => {
+  const release = "0.5.0";
+  const { cluster, acknowledged, cli, admin, read, call, levelIn } = await recorded(release);
+  const present = ["node-1", "node-2"];
+  const starts = present.map((name) => cluster.spawn(name).ready);
+  const status = async (): Promise<string> => (await cli("status")).output;
+  await expect.poll(status).toContain("stop node-3 and start this version there");
+  const segments = present.map((name) => segmentsIn(cluster.dataOf(name)));
+
+  expect(await call("node-1", "GET", "string:1")).toMatch(/^LOADING .* old format level/);
+  expect(await call("node-2", "SET", "string:1", "changed")).toMatch(/^LOADING /);
+  expect((await cli("cluster", "upgrade", "--finish")).output).toContain("node-3 cannot be reached");
+  expect(present.map(levelIn)).toEqual(present.map(() => levelOf(release)));
+  expect(present.map((name) => segmentsIn(cluster.dataOf(name)))).toEqual(segments);
+
+  await admin("upgrade", "--finish", "--without", "node-3");
+  await Promise.all(starts);
+  const found = await read("node-2");
+  expectWrites(found, acknowledged);
+
+  await cluster.start("node-3");
+  await admin("verify");
+  expect(await read("node-3")).toEqual(found);
+});
+
+test.each(["0.2.0", "0.7.0"] as const)("the only survivor of %s is opened, and then recovered", async (release) => {
+  const { cluster, acknowledged, cli, admin, read, call } = await recorded(release);
+  cluster.spawn("node-1").ready.catch(() => undefined);
+  await expect.poll(async () => (await cli("status")).output).toContain("stop node-2, node-3 and start");
+  const recover = ["recover", "--lost", "node-2", "--lost", "node-3", "--yes"];
+  const early = await cli("cluster", ...recover);
+  expect([early.code, early.output]).toEqual([1, expect.stringContaining("--finish --without NAME")]);
+
+  expect(await admin("upgrade", "--finish", "--without", "node-2", "--without", "node-3")).toContain("cluster recover");
+  await admin(...recover);
+  await expect.poll(() => call("node-1", "GET", "string:1")).toBe("1");
+  expectWrites(await read("node-1"), acknowledged);
+});

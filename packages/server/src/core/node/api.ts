@@ -13,7 +13,7 @@ import {
   type WorkMeter,
   WriteBudgets,
 } from "../execution/admission/index.ts";
-import { type CommandSpec, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
+import { type CommandSpec, type ErrorReply, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
 import type { ChangeComparison, ClusterMap, ClusterSettings, ParameterValues } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
@@ -49,13 +49,15 @@ export interface NodeApi {
   /** This node's copy of the cluster map. */
   readonly map: ClusterMap;
   /**
-   * True once `map` includes everything that the meta group had committed when this process started. Until then, the
-   * map's users may be outdated and must not be used for authentication. The value never becomes false again.
+   * True once `map` includes everything that the meta group had committed when this process started, and a coordinator.
+   * Until then, the map's users may be outdated and must not be used for authentication. The value never becomes false again.
    *
    * It is also true while the node is halted by `sherd cluster recover`. Such a node serves no data, and the operator
    * must be able to log in.
    */
   readonly mapIsCurrent: boolean;
+  /** The LOADING error that all requests get while the node opens data of an old format level. */
+  readonly loadingError: ErrorReply | undefined;
   /** Returns the shard that owns the slot, or undefined if this node knows no owner. */
   shardOf(slot: Slot): GroupId | undefined;
   /** Starts at 0, and increases whenever a slot gets a new owner, which changes the result of `shardOf`. */

@@ -17,7 +17,7 @@ import type {
 } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { FullLinks, Routing, Timeouts } from "../replication/routing/index.ts";
-import type { Upgrade } from "../replication/upgrade/index.ts";
+import type { Opening, Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
@@ -97,6 +97,7 @@ interface EventLoopDependencies {
   readonly elections: Elections;
   readonly busyNodes: BusyNodes;
   readonly upgrade: Upgrade;
+  readonly opening: Opening;
   readonly keyChanges: KeyChangeLinks;
   readonly pubsub: NumberedPubSub;
   readonly recovery: Pick<RecoveryAgent, "isHalted">;
@@ -186,12 +187,13 @@ export class EventLoop {
 
   /** Applies the committed entries and serves the reads. Their replies are buffered until `#writeOutput`. */
   #execute(): void {
-    const { env, scheduler, movedSlots, coordinatorSetup, reconciler, executionLoad } = this.#deps;
+    const { env, scheduler, movedSlots, opening, coordinatorSetup, reconciler, executionLoad } = this.#deps;
     const startedMs = env.monotonicMs();
     scheduler.applyAndServe();
     // The applied entries may have moved slots to a shard on this node. The routing must learn of that.
     movedSlots.learnAcquiredSlots();
-    // They may have raised a format level. The coordinator's group is created once all groups are at level 3.
+    // They may have raised a format level, for which the coordinator's creation and the first requests wait.
+    if (!opening.isOpen && opening.runIteration()) this.#deps.leadership.campaignWherePreferred();
     coordinatorSetup.check();
     // They may have changed the cluster map, so that this node must create or delete replicas.
     reconciler.checkMap();
@@ -262,9 +264,10 @@ export class EventLoop {
     leadership.tick(ticksSinceStart, nowMs);
     log.setDiskNearlyFull(eligibility.diskFull);
     this.#deps.pacer.tick(nowMs);
-    log.tick();
+    const { isWaiting } = this.#deps.opening;
+    if (!isWaiting) log.tick();
     this.#deps.history.tick();
-    store.tick(eligibility.diskFull);
+    if (!isWaiting) store.tick(eligibility.diskFull);
     this.#deps.bootstrapBarrier.check();
     mapChanges.tick();
     this.#deps.reconciler.tick();
@@ -277,7 +280,7 @@ export class EventLoop {
     this.#deps.budgetIssuer.tick(nowMs);
     this.#deps.writeBudgets.tick();
     this.#deps.host.slotLoad.tick(nowMs);
-    this.#deps.upgrade.tick();
+    this.#deps.upgrade.raiseLevels();
     routing.tick();
     this.#deps.coordinator.tick();
     this.#deps.movedSlots.tick();

@@ -15,15 +15,14 @@ import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
 import { type AdmissionControl, type LongSearches, type WorkMeter } from "../execution/admission/index.ts";
 import {
   type CommandSpec,
+  type ErrorReply,
   type ExceptionHandler,
   err,
   noEffectError,
   OK,
   type Reply,
   SLOT_NOT_SERVED,
-  unwrapRestrictedScript,
 } from "../execution/commands/index.ts";
-import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
 import { CLIENT_SESSION_OPEN, isSlotRead } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import {
@@ -70,11 +69,7 @@ import type { CoordinationReason, PathCounts } from "./status/path-counts.ts";
 import type { TickListener } from "./tick-schedule.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
-/**
- * The reply to a request for the coordinator while there is none. That happens near the end of an upgrade to format
- * level 3: the shards begin to escalate requests when they reach that level, and the coordinator is created just after.
- */
-const NO_COORDINATOR = noEffectError("CLUSTERDOWN", "The cluster has no coordinator yet");
+const NO_COORDINATOR = noEffectError("LOADING", "The new cluster is still creating its coordinator");
 
 const clusterRules = ({ upgrade }: NodeComponents): Rules => upgrade.clusterRules;
 
@@ -143,7 +138,8 @@ export class Node implements NodeApi {
   get mapIsCurrent(): boolean {
     // After a start, AUTH waits until the map has caught up with the meta group, because the map holds the users. A
     // node that `sherd cluster recover` has halted may never catch up, but the operator must be able to log in to it.
-    return this.components.map.isCurrent || this.recovery.isHalted;
+    // Anonymous clients wait as long, so those of a new cluster do not find it without a coordinator.
+    return (this.components.map.isCurrent && coordinatorOf(this.map) !== undefined) || this.recovery.isHalted;
   }
 
   shardOf(slot: Slot): GroupId | undefined {
@@ -181,9 +177,17 @@ export class Node implements NodeApi {
 
   // --- Requests
 
+  get loadingError(): ErrorReply | undefined {
+    return this.components.opening.refusal;
+  }
+
+  /** A node refuses all requests while the cluster recovers from a lost quorum, or opens data of an old level. */
+  get #refusal(): ErrorReply | undefined {
+    return this.recovery.refusal ?? this.components.opening.refusal;
+  }
+
   execute(request: Request): void {
-    // A node refuses all requests while the cluster recovers from a lost quorum.
-    if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
+    if (this.#refusal !== undefined) return request.complete(this.#refusal);
     const { map, routing, movedSlots } = this.components;
     // A read of whole slots, such as a step of SCAN, has its own router, which retries it if the slots have just moved.
     if (isSlotRead(request.spec.opcode)) return movedSlots.routeToOwner(request);
@@ -195,7 +199,7 @@ export class Node implements NodeApi {
   }
 
   readLocally(spec: CommandSpec, parts: ReadonlyMap<GroupId, ReadPart>, done: LocalReadCompletion): boolean {
-    return this.recovery.refusal === undefined && this.components.routing.localReads.read(spec, parts, done);
+    return this.#refusal === undefined && this.components.routing.localReads.read(spec, parts, done);
   }
 
   rulesOf(group: GroupId): Rules {
@@ -209,14 +213,10 @@ export class Node implements NodeApi {
 
   coordinate(request: Request, reason: CoordinationReason = "other"): void {
     this.pathCounts.coordinated[reason] += 1;
-    if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
+    if (this.#refusal !== undefined) return request.complete(this.#refusal);
     const group = coordinatorOf(this.map);
-    if (group !== undefined) return this.components.routing.route(group, request, request.args);
-    // There is no coordinator yet, so the request fails. An EVALSHA may have been escalated only because its shard does
-    // not have the script. It gets NOSCRIPT, so that the client sends the script's text. The shard may then be able to
-    // run the script without the coordinator.
-    const { spec } = unwrapRestrictedScript(request.spec, request.args) ?? request;
-    request.complete(spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
+    if (group === undefined) request.complete(NO_COORDINATOR);
+    else this.components.routing.route(group, request, request.args);
   }
 
   costOf(request: Request): number {
@@ -348,7 +348,7 @@ export class Node implements NodeApi {
   // --- Monitoring
 
   get isCutOff(): boolean {
-    return this.components.collector.serving.isCutOff && this.recovery.refusal === undefined;
+    return this.components.collector.serving.isCutOff && this.#refusal === undefined;
   }
 
   get hasUnhealthyLinks(): boolean {

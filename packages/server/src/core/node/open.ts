@@ -37,7 +37,7 @@ interface PlannedReplica {
  * 4. Start every replica, and call `ready`.
  *
  * The replicas of a new data directory still wait at the `BootstrapBarrier` then. The caller must record durably when
- * the barrier opens (`BootstrapBarrier.whenOpen`).
+ * the barrier opens (`BootstrapBarrier.whenOpen`). Those of a directory with an old format level wait for `Opening`.
  *
  * An error before the first asynchronous step is thrown. A later one is passed to `failed`.
  */
@@ -132,7 +132,7 @@ function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplic
 
 function startReplicas(node: Node, options: OpenNodeOptions, logs: Logs, ready: (node: Node) => void): void {
   const { log, store } = options;
-  const { bootstrapBarrier, host } = node.components;
+  const { bootstrapBarrier, opening, recovery, host } = node.components;
   let resetsInFlight = 0;
   let started = false;
   const finish = (): void => {
@@ -150,11 +150,16 @@ function startReplicas(node: Node, options: OpenNodeOptions, logs: Logs, ready: 
       });
     }
     const start = withForcedTerm(keyspace, groupStart(keyspace, applied, plan));
-    if (!options.bootstrapped && hasInitialRaftState(start)) bootstrapBarrier.wait(() => host.open(keyspace, start));
-    else host.open(keyspace, start);
-    // A vote-only replica must keep its log after this index. If the WAL has dropped those entries, it cannot vote.
-    const kept = walKeptAfter(keyspace);
-    if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(keyspace.group)?.stopVoting();
+    const open = (): void => {
+      host.open(keyspace, start);
+      // A vote-only replica must keep its log after this index. If the WAL has dropped those entries, it cannot vote.
+      const kept = walKeptAfter(keyspace);
+      if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(keyspace.group)?.stopVoting();
+    };
+    // The replicas of a halted node do not run, and the recovery has to inspect them.
+    const openWhenMarked = (): void => (recovery.isHalted ? open() : opening.whenMarked(open));
+    if (!options.bootstrapped && hasInitialRaftState(start)) bootstrapBarrier.wait(openWhenMarked);
+    else openWhenMarked();
   }
   const { missingNodes } = bootstrapBarrier;
   if (missingNodes.length > 0) {

@@ -15,6 +15,7 @@ import {
   waitingMetaRows,
 } from "../replication/cluster/index.ts";
 import type { RecoveredReplica, Replica } from "../replication/replica/index.ts";
+import type { Opening } from "../replication/upgrade/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
@@ -31,6 +32,7 @@ interface ReconcilerDependencies {
   readonly log: Pick<Log, "remove" | "reset">;
   readonly raft: Pick<RaftCore, "campaign">;
   readonly bootstrapBarrier: Pick<BootstrapBarrier, "isOpen">;
+  readonly opening: Pick<Opening, "isWaiting">;
   readonly store: Pick<Store, "keyspaces" | "createKeyspace" | "dropKeyspace" | "flushToTables">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly history: Pick<HistoryGuard, "requestDeletion">;
@@ -68,6 +70,7 @@ export class ReplicaReconciler {
   /** Starts the creations and deletions that are possible now. The rest follow on later ticks. */
   #reconcile(): void {
     const { self, map, replicas, store } = this.#deps;
+    if (this.#deps.opening.isWaiting) return;
     this.#reconciled = map.current;
     for (const local of replicas.values()) {
       if (isShardRemoved(map.current, local.group) && !local.transfers.installing) this.#remove(local);

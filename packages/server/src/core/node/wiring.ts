@@ -30,7 +30,7 @@ import {
 } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import { FullLinks, Routing, Timeouts } from "../replication/routing/index.ts";
-import { Upgrade } from "../replication/upgrade/index.ts";
+import { Opening, Upgrade } from "../replication/upgrade/index.ts";
 import { ArchiveLeases } from "./archive/leases.ts";
 import { LoadGuard } from "./archive/load-guard.ts";
 import { StandbyLag } from "./archive/standby-lag.ts";
@@ -90,6 +90,7 @@ export interface NodeComponents {
   readonly progressCommand: CommandSpec;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly upgrade: Upgrade;
+  readonly opening: Opening;
   readonly recovery: RecoveryAgent;
   readonly clock: ClusterClock;
   readonly hints: LeaderHints;
@@ -317,6 +318,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const cluster = {
     ...withPeers,
     bootstrapBarrier,
+    opening: new Opening({ ...withPeers, routing }, levels),
     leadership,
     elections,
     listingScope: new ListingScope({ ...base, disk: options.disk, hints }, self.bootCounter > 1),

@@ -1,18 +1,15 @@
-import { type ErrorCode, LEVEL_1, rulesAt } from "../base/index.ts";
+import { type ErrorCode, LEVEL_SERVED_MIN, rulesAt } from "../base/index.ts";
 import type { DirectoryLevels } from "../replication/cluster/index.ts";
 import type { Hello } from "./codec.ts";
 import type { Starts } from "./starts.ts";
 import type { PeerStream } from "./stream.ts";
 
-/** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
+/** The format levels that this node advertises in its hello. */
 export const advertisedLevels = (
   { newest, minPeerLevel }: DirectoryLevels,
   isBootstrapped: boolean,
   starts: Starts,
-): Hello["levels"] =>
-  newest === LEVEL_1
-    ? undefined
-    : { newest, minPeerLevel, isBootstrapped, ...(rulesAt(newest).identifiesStarts && { starts }) };
+): Hello["levels"] => ({ newest, minPeerLevel, isBootstrapped, ...(rulesAt(newest).identifiesStarts && { starts }) });
 
 /**
  * Records durably in the data directory that the cluster uses the format level that the sender requires. Data of a
@@ -20,25 +17,27 @@ export const advertisedLevels = (
  * support the level. The sender then refuses this node once it has this node's hello.
  */
 export function adoptRequiredLevel(own: DirectoryLevels, { levels }: Hello): boolean {
-  const requiredLevel = levels?.minPeerLevel ?? LEVEL_1;
-  if (requiredLevel > own.newest) return false;
-  own.raise(requiredLevel, []);
+  if (levels === undefined) return true;
+  if (levels.minPeerLevel > own.newest) return false;
+  own.raise(levels.minPeerLevel, []);
   return true;
 }
 
-/** Returns the reason to refuse the peer `name` if it does not support the format level that this node requires. */
+/**
+ * Returns the reason to refuse the peer `name` if it does not support the format level that this node requires.
+ *
+ * SHERD_LEVEL_TOO_LOW ends the peer's process. So it is not used while the old nodes can still serve without this one,
+ * as they do if an operator begins a rolling upgrade from too old a release.
+ */
 export function tooOld(
-  own: DirectoryLevels,
+  { minPeerLevel }: DirectoryLevels,
   { peerLevel }: PeerStream,
   name: string,
 ): { readonly code: ErrorCode; readonly detail: string } | undefined {
-  const { minPeerLevel } = own;
-  if (peerLevel >= minPeerLevel) return undefined;
-  const detail = `the cluster was upgraded to level ${minPeerLevel}, and node ${name} runs a version of sherd that supports only format level ${peerLevel}.`;
-  if (peerLevel > LEVEL_1) return { code: "SHERD_LEVEL_TOO_LOW", detail };
-  // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
-  // here.
-  const advice =
-    "Its data is intact: start the version that the other nodes run on the same directory. Ignore the advice that follows.";
-  return { code: "SHERD_DATA_OLDER_COPY", detail: `${detail} ${advice}` };
+  if (peerLevel >= Math.max(minPeerLevel, LEVEL_SERVED_MIN)) return undefined;
+  const old = `node ${name} runs a version of sherd that supports only format level ${peerLevel}`;
+  if (peerLevel < minPeerLevel)
+    return { code: "SHERD_LEVEL_TOO_LOW", detail: `the cluster was upgraded to level ${minPeerLevel}, and ${old}.` };
+  const step = "Stop all nodes, and then start them with the new version. A rolling upgrade needs 0.10.0.";
+  return { code: "SHERD_PEER_VERSION", detail: `${old}. ${step}` };
 }

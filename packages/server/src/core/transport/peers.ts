@@ -311,6 +311,8 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #refuse(stream: PeerStream, code: ErrorCode, detail: string): void {
     this.#logError(code, stream, detail);
+    // Older releases know no refusal for this that they would survive. They see a node that is down.
+    if (code === "SHERD_PEER_VERSION") return this.#drop(stream, "failed");
     // A removed node stops only if the refusal names the cluster id that it has presented.
     const presented = code === "SHERD_NODE_REMOVED" ? stream.receivedClusterId : undefined;
     const cluster = presented ?? this.#clusterIds.idToReplyWith(stream.receivedClusterId);

@@ -20,6 +20,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "no-leader": ["warning", "An election takes about a second. If this lasts, check the network between the nodes."],
   recovering: ["critical", "If this lasts, run `sherd cluster recover` again."],
   "no-coordinator": ["notice", "This ends by itself once all nodes are running."],
+  "old-format": ["critical", "Start this version on all nodes, or name the lost ones."],
   "replica-diverged": ["critical", "Keep this node's directory. Stop the node, export its data, and then replace it."],
   "command-failed": ["warning", "Report the bug with the node's diagnostic log."],
   "shard-stopped": [

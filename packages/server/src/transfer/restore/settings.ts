@@ -6,7 +6,6 @@ import {
   type ClusterSettings,
   clusterSettingsOf,
   formatClusterSettings,
-  NEW_CLUSTER_SETTINGS,
   PRESET_SETTINGS,
 } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
@@ -50,7 +49,7 @@ export const settingsIn = (reply: RespValue): Setting[] => [
   ...Array.from(fieldsOf(reply), ([name, value]): Setting => [name, textOf(value)]),
 ];
 
-const OF_NEW_CLUSTER = clusterSettingsOf({ settings: { ...NEW_CLUSTER_SETTINGS, ...PRESET_SETTINGS.redis } });
+const OF_NEW_CLUSTER = clusterSettingsOf({ settings: PRESET_SETTINGS.redis });
 
 /** Returns the settings that a new cluster with the default preset would lack. */
 export const unusualSettings = ({ settings = {}, parameters }: Configuration): Setting[] => [

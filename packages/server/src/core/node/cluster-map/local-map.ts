@@ -51,6 +51,8 @@ export class LocalMap implements CurrentMap {
     this.#links = links;
     this.#current = map;
     this.#indexSlots();
+    // Without a quorum, the meta group cannot record that this node has moved, but the operator's commands must find it.
+    this.onHandshake(self);
   }
 
   get current(): ClusterMap {

@@ -1,9 +1,9 @@
 import {
   coverageProbe,
   type GroupId,
+  isServedLevel,
   META_GROUP,
   type NodeId,
-  rulesAt,
   SherdError,
   utf8Bytes,
 } from "../../base/index.ts";
@@ -38,6 +38,8 @@ const RESTARTING = "the node is restarting";
  * `cancel` return the reason if the node refuses, and otherwise undefined.
  */
 export interface RecoveryControl {
+  /** True while the replicas wait for `Opening`. A survey would then show none, as if they were lost. */
+  readonly mustOpenFirst: boolean;
   survey(): NodeSurvey;
   halt(order: HaltOrder): string | undefined;
   apply(map: ClusterMap): string | undefined;
@@ -104,6 +106,10 @@ export class RecoveryAgent implements RecoveryControl {
 
   onHalt(listener: () => void): void {
     this.#listeners.push(listener);
+  }
+
+  get mustOpenFirst(): boolean {
+    return !this.isHalted && !isServedLevel(this.#options.levels.recorded.directoryLevel);
   }
 
   survey(): NodeSurvey {
@@ -209,10 +215,10 @@ export class RecoveryAgent implements RecoveryControl {
     return recoveriesOf(map) > recoveriesOf(known) && map.version > known.version && isSuccessorOf(map, known);
   }
 
-  /** If the cluster's format level cannot describe a recovery, this also finishes the upgrade. */
+  /** If the cluster's format level is not served, this also finishes the upgrade. */
   #adopt(map: ClusterMap): void {
     const { levels, env, onMap } = this.#options;
-    const level = rulesAt(levels.minPeerLevel).recoversLostQuorum ? levels.minPeerLevel : levels.newest;
+    const level = isServedLevel(levels.minPeerLevel) ? levels.minPeerLevel : levels.newest;
     levels.raise(level, map.recovery?.lost ?? []);
     onMap?.(map);
     env.log("warn", "the recovery from a lost quorum is decided", { recovery: map.recovery });

@@ -2,7 +2,6 @@ import {
   DATABASES,
   type DatabaseSet,
   type DurationHistogram,
-  firstLevelOf,
   type GroupId,
   META_GROUP,
   NO_DATABASES,
@@ -24,7 +23,7 @@ import {
 import type { DatabaseHint } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Routing } from "../../replication/routing/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
+import type { Opening, Upgrade } from "../../replication/upgrade/index.ts";
 import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
@@ -101,6 +100,7 @@ interface CollectorDependencies {
   readonly writeBudgets: { readonly waitingClients: number };
   readonly stoppedShards: NonNullable<NodeObservations["stoppedShards"]>;
   readonly bootstrapBarrier: BootstrapBarrier;
+  readonly opening: Opening;
   readonly host: ReplicaHost;
   readonly reconciler: ReplicaReconciler;
   readonly loop: EventLoop;
@@ -207,10 +207,8 @@ export class StatusCollector {
       leaderlessGroups: this.#leaderlessGroups(),
       stalledGroups: this.#stalls.stalledGroups,
       stoppedShards: this.#deps.stoppedShards,
-      awaitsCoordinator:
-        coordinatorOf(map.current) === undefined &&
-        upgrade.areAllCreatedAt(firstLevelOf("hasCoordinator")) &&
-        upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
+      waitsForOldNodes: this.#deps.opening.waitingReason,
+      isOpen: this.#deps.opening.isOpen,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
       diskHealth: this.#deps.diskMonitor.health,
       networkHealth: this.#deps.networkMonitor.health,

@@ -77,8 +77,10 @@ export interface NodeObservations {
   readonly stalledGroups: readonly GroupId[];
   /** The groups that no reachable replica can serve because of a failed command, each with the error for clients. */
   readonly stoppedShards?: ReadonlyMap<GroupId, { readonly text: string }>;
-  /** True in a new cluster until the map has the coordinator's shard, which is added without an operator. */
-  readonly awaitsCoordinator: boolean;
+  /** See `Opening.waitingReason`. */
+  readonly waitsForOldNodes: string | undefined;
+  /** See `Opening.isOpen`. */
+  readonly isOpen: boolean;
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
   readonly diskHealth: DiskHealth;
@@ -297,6 +299,7 @@ export interface Problem {
     | "map-unknown"
     | "no-leader"
     | "no-coordinator"
+    | "old-format"
     | "replica-stopped"
     | "replica-diverged"
     | "command-failed"

@@ -35,6 +35,9 @@ export function findProblems(node: NodeObservations): Problem[] {
   if (node.shuttingDown)
     add("stopping", true, "the node is shutting down and is transferring leadership to other nodes");
   if (node.recovering !== undefined) add("recovering", true, node.recovering);
+  // The replicas have not started, which explains all other problems.
+  if (node.waitsForOldNodes !== undefined && node.recovering === undefined)
+    return [...problems, { kind: "old-format", unready: true, text: node.waitsForOldNodes }];
   if (node.bootstrapWaitsFor.length > 0) {
     const names = node.bootstrapWaitsFor.map((id) => node.map.nodes.get(id)?.name ?? id);
     add("not-met", true, `new replicas are waiting for a first connection to ${listed(names)}`);
@@ -52,8 +55,8 @@ export function findProblems(node: NodeObservations): Problem[] {
     const unready = leaderless.some((group) => affectsReadiness(node.map, group));
     add("no-leader", unready, `no leader can be reached for ${describeGroups(node.map, leaderless)}`);
   }
-  if (node.awaitsCoordinator && !problems.some(({ unready }) => unready)) {
-    add("no-coordinator", true, "the new cluster is still creating its coordinator");
+  if (!node.isOpen && !problems.some(({ unready }) => unready)) {
+    add("no-coordinator", true, "the cluster is still raising its format level, or creating its coordinator");
   }
   for (const replica of node.replicas) {
     const { group, stopped, damaged } = replica;

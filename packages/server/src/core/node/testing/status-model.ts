@@ -21,7 +21,8 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     replicas: [],
     leaderlessGroups: [],
     stalledGroups: [],
-    awaitsCoordinator: false,
+    waitsForOldNodes: undefined,
+    isOpen: true,
     dataSize: { bytes: 0, isComplete: true, maxBytes: 0, policy: "noeviction", isFull: false, delayedWrites: 0 },
     networkHealth: { state: "ok", backoffMs: 0 },
     diskHealth: {

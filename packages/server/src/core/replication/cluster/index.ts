@@ -124,7 +124,6 @@ export {
   formatClusterSettings,
   MAXMEMORY_POLICIES,
   type MaxmemoryPolicy,
-  NEW_CLUSTER_SETTINGS,
   type PipelineOrder,
   PRESET_SETTINGS,
   PRESETS,

@@ -58,7 +58,7 @@ export interface SettingDeclaration<Value> {
   /** The name in CONFIG GET and CONFIG SET. */
   readonly name: string;
   readonly syntax: SettingSyntax<Value>;
-  /** Upgraded clusters get this value, so it must keep the behavior of the releases that did not have the setting. */
+  /** Upgraded clusters get this value too, so a change of it is a change of their behavior. */
   readonly default: Value;
   /** Nodes reject a map with a setting that they do not know, so the setting can be changed only under this rule. */
   readonly rule: Rule;
@@ -80,7 +80,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
   atomicMultiKeyCommands: {
     name: "atomic-multi-key-commands",
     syntax: YES_OR_NO,
-    default: false,
+    default: true,
     rule: "hasCoordinator",
     help: "`MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH` are atomic over all shards, instead of within each.",
     page: "../guide/guarantees.md#atomicity",
@@ -105,7 +105,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
   leadersFollowTraffic: {
     name: "leaders-follow-traffic",
     syntax: YES_OR_NO,
-    default: false,
+    default: true,
     rule: "hasCoordinator",
     help: "A shard's leadership moves to the node that receives most of its requests.",
     page: "operations.md#where-leaders-run",
@@ -208,15 +208,8 @@ const DEFAULTS = Object.fromEntries(
   FIELDS.map((field) => [field, CLUSTER_SETTINGS[field].default]),
 ) as unknown as ClusterSettings;
 
-/** The settings in which a new cluster differs from an upgraded one. */
-export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = {
-  atomicMultiKeyCommands: true,
-  leadersFollowTraffic: true,
-};
-
 /** The settings that every cluster has, whatever its preset and its age, unless an operator has chosen other values. */
 export const SAFE_SETTINGS: Partial<ClusterSettings> = {
-  atomicMultiKeyCommands: true,
   closeWhenCutOff: true,
   pagedScans: true,
 };

@@ -97,7 +97,7 @@ export class Coordinator {
     const { map, replicas } = this.#deps;
     const group = coordinatorOf(map.current);
     const replica = group === undefined ? undefined : replicas.get(group);
-    if (replica?.leads !== true) return;
+    if (replica?.leads !== true || !replica.requests.hasServedLevel) return;
     const { applied, decisions } = replica.stateMachine;
     // Only a leader that has applied an entry of its own term knows the commit records of all earlier leaders.
     if (applied.term !== replica.term || decisions === undefined) return;

@@ -1,10 +1,11 @@
-import { coverageProbe, type Index, META_GROUP, MIB, type Term } from "../../base/index.ts";
+import { coverageProbe, type Index, isServedLevel, META_GROUP, MIB, type Term } from "../../base/index.ts";
 import { noEffectError, type Reply } from "../../execution/commands/index.ts";
+import { RAISE_LEVEL } from "../../execution/state-machine/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { ApplyRate } from "./apply-rate.ts";
 import { confirmsLeader } from "./confirmation.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
-import type { Clocks } from "./proposal-builder.ts";
+import { type Clocks, rejectUnproposed } from "./proposal-builder.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadIndexQueue } from "./read-index-queue.ts";
 import type { ReadLease } from "./read-lease.ts";
@@ -24,6 +25,7 @@ export const REPLICA_PENDING_READS_MAX = 65_536;
 export const THROTTLED_TICKS_MAX = 5;
 
 const READ_TIMEOUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be confirmed in time");
+const LEVEL_NOT_SERVED: Reply = noEffectError("LOADING", "The shard has not raised its format level yet");
 
 /**
  * The requests in flight at one replica. The writes that wait at the same time are proposed as one entry (`Proposals`).
@@ -68,10 +70,16 @@ export class ReplicaRequests {
     return this.#replica.leads;
   }
 
+  /** False until the replica has applied the entry that raises its group to a level that this release serves. */
+  get hasServedLevel(): boolean {
+    return isServedLevel(this.#replica.stateMachine.level);
+  }
+
   /** Whether a request may be submitted now. If not, it has to wait in the router. */
   get canSubmit(): boolean {
     return (
       this.#replica.leads &&
+      this.hasServedLevel &&
       this.#pause !== "full" &&
       this.proposals.commands < REPLICA_PENDING_COMMANDS_MAX &&
       this.proposals.bytes < REPLICA_PENDING_BYTES_MAX &&
@@ -119,6 +127,8 @@ export class ReplicaRequests {
 
   /** Adds a write that is proposed only when something else wakes the replica. */
   queueWrite(request: Request, args: readonly Uint8Array[]): void {
+    // No other code knows what an entry of such a level may contain.
+    if (!this.hasServedLevel && request.spec !== RAISE_LEVEL) return rejectUnproposed(request, LEVEL_NOT_SERVED);
     this.#node.slotLoad.countRequest(request, args);
     this.applyRate.countWrite(request.sender);
     const { level } = this.#replica.stateMachine;

@@ -48,7 +48,7 @@ export class LocalReads {
 
   /** Whether the replica leads, and has applied all that is committed, including the entries of earlier leaders. */
   #isUpToDate(replica: Replica | undefined): boolean {
-    if (replica?.leads !== true) return false;
+    if (replica?.leads !== true || !replica.requests.hasServedLevel) return false;
     const { applied } = replica.stateMachine;
     return applied.term === replica.term && applied.index >= replica.committed;
   }

@@ -315,6 +315,7 @@ export class Router {
     const replica = replicas.get(group);
     // Until a new replica votes, it is empty or far behind.
     if (replica !== undefined && !replica.stateMachine.applied.confState.voters.includes(replica.id)) return false;
+    if (replica?.requests.hasServedLevel === false) return false;
     const isStandby = map.current.standby !== undefined || replica?.stateMachine.fence?.current?.isStandby === true;
     return !isStandby || isFirstRound(spec) || spec === SNAPSHOT_READ;
   }
@@ -335,7 +336,7 @@ export class Router {
     const canSubmit = isCoordinated
       ? coordinator.canSubmit
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
-    if (!canSubmit || mayNotKnowLevel(replica, request)) return false;
+    if (!canSubmit || !replica.requests.hasServedLevel) return false;
     if (this.#timeGuard.mustWait(replica, request, args, this.#arrivals.nowMs())) return false;
     // Scripts wait too, because their entry would say that the disk is full.
     if (fullDiskHandover.holdsWrites(replica) && request.spec.flags.includes("denyoom")) return false;
@@ -417,16 +418,6 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
  */
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   spec.flags.includes("write") && !fitsLevel(stateMachine.level, spec, slot, args);
-
-/**
- * Whether a write in a client's own session must wait until the leader is sure of the shard's format level. From level
- * 3 on, the write is encoded differently. An earlier leader may have raised the level, and a new leader can rule that
- * out only when it has applied an entry of its own term.
- */
-const mayNotKnowLevel = ({ stateMachine, term }: Replica, { sessionHeader }: Request): boolean =>
-  !rulesAt(stateMachine.level).flagsClientSessions &&
-  sessionHeader?.isFromClient === true &&
-  stateMachine.applied.term !== term;
 
 /** Whether a write was refused because its shard has not reached the format level that it needs. */
 export const isLevelTooLow = (reply: Reply): boolean =>

@@ -1,9 +1,10 @@
 import {
   ByteWriter,
   coverageProbe,
-  firstLevelOf,
   type GroupId,
+  isServedLevel,
   LEVEL_1,
+  LEVEL_SERVED_MIN,
   type Level,
   META_GROUP,
   type NodeId,
@@ -41,7 +42,7 @@ const MISSING_AFTER_MS = 3_000;
  * 1. Every node marks its data directory, so that older versions refuse to open it. A new directory is marked when it
  *    is created. An existing one is marked when the operator finishes the upgrade: the node that receives the command
  *    marks its directory, and so does every node that learns of that mark. The decision therefore survives any node
- *    failure or restart.
+ *    failure or restart. `Opening` marks a directory whose level is no longer served.
  *
  * 2. A leader that knows that all directories are marked raises its group's level with a log entry. A level in effect
  *    in one group proves that all directories were marked, so the other groups follow without another check.
@@ -70,7 +71,7 @@ export class Upgrade {
     this.#deps = deps;
     this.#directory = directory;
     this.#startedMs = deps.env.monotonicMs();
-    this.#hashSeeds = this.#drawSeeds();
+    this.#hashSeeds = [deps.env.random32() >>> 0, deps.env.random32() >>> 0];
   }
 
   /**
@@ -93,7 +94,7 @@ export class Upgrade {
 
   /** The rules that all nodes are known to support. */
   get clusterRules(): Rules {
-    return rulesAt(Math.max(this.#directory.recorded.minPeerLevel, this.#inForce()));
+    return rulesAt(Math.max(LEVEL_SERVED_MIN, this.#directory.recorded.minPeerLevel, this.#inForce()));
   }
 
   #inForce(): Level {
@@ -111,7 +112,8 @@ export class Upgrade {
     const { newest, recorded } = this.#directory;
     let level = newest;
     // Peers below `minPeerLevel` are refused, so they cannot hold the level back.
-    while (level > recorded.minPeerLevel && this.obstacleTo(level) !== undefined) level -= 1;
+    const lowest = Math.max(LEVEL_SERVED_MIN, recorded.minPeerLevel);
+    while (level > lowest && this.obstacleTo(level) !== undefined) level -= 1;
     return level;
   }
 
@@ -124,28 +126,37 @@ export class Upgrade {
     return minPeerLevel >= newest || rulesAt(minPeerLevel).flagsClientSessions ? minPeerLevel : undefined;
   }
 
+  /** True if the node is connected, and supports this node's newest level. */
+  runsThisRelease(node: NodeId): boolean {
+    return this.#deps.links.isUp(node) && (this.#reported.get(node)?.newest ?? LEVEL_1) >= this.#directory.newest;
+  }
+
+  /** The level that the group is known to have reached. A level is never lowered, so any replica proves it. */
+  levelOfGroup(group: GroupId): Level {
+    return Math.max(this.#deps.replicas.get(group)?.stateMachine.level ?? LEVEL_1, this.#reportedLevelOf(group));
+  }
+
   /** True unless the shard is known to have reached the level of the coordinator's group. */
   isBehindCoordinator(group: GroupId): boolean {
     const { map, replicas } = this.#deps;
     const { coordinator } = map.current;
     const wanted = (coordinator === undefined ? undefined : replicas.get(coordinator))?.stateMachine.level ?? LEVEL_1;
-    return (replicas.get(group)?.stateMachine.level ?? LEVEL_1) < wanted && this.#reportedLevelOf(group) < wanted;
+    return this.levelOfGroup(group) < wanted;
   }
 
-  /** The level of a group in a cluster with a coordinator, as far as the map and the leaders' hints show it. */
+  /** The level of a group, as far as the map and the leaders' hints show it. */
   #reportedLevelOf(group: GroupId): Level {
-    const initial = shardInfoOf(this.#deps.map.current, group)?.creation?.level ?? firstLevelOf("hasCoordinator");
+    const initial = shardInfoOf(this.#deps.map.current, group)?.creation?.level ?? LEVEL_1;
     return Math.max(initial, this.#deps.hints().reportedLevelOf(group));
   }
 
   /**
    * Whether every shard has a level with a coordinator, and none is ahead of the meta group, at whose level the
-   * coordinator starts. A level is never lowered, so a report from any replica is enough.
+   * coordinator starts.
    */
   mayAddCoordinator(metaLevel: Level): boolean {
-    const { map, replicas, hints } = this.#deps;
-    return map.current.shards.every(({ group }) => {
-      const level = Math.max(replicas.get(group)?.stateMachine.level ?? LEVEL_1, hints().reportedLevelOf(group));
+    return this.#deps.map.current.shards.every(({ group }) => {
+      const level = this.levelOfGroup(group);
       return rulesAt(level).hasCoordinator && level <= metaLevel;
     });
   }
@@ -158,13 +169,6 @@ export class Upgrade {
     if (coordinator === undefined) return rulesAt(level).hasCoordinator ? level : this.#directory.newest;
     const local = this.#deps.replicas.get(coordinator);
     return local?.leads === true ? local.stateMachine.level : this.#reportedLevelOf(coordinator);
-  }
-
-  /** True if this node's directory and those of all nodes that have reported were created at this level or later. */
-  areAllCreatedAt(level: Level): boolean {
-    return [this.#directory.recorded, ...this.#reported.values()].every(
-      (levels) => (levels?.createdLevel ?? LEVEL_1) >= level,
-    );
   }
 
   onReport(from: NodeId, levels: NodeLevels | undefined, hashSeeds?: readonly [number, number]): void {
@@ -201,9 +205,11 @@ export class Upgrade {
       const problem = node.id === self || dead.includes(node) ? undefined : this.#problemOf(node);
       if (problem !== undefined) return problem;
     }
-    for (const group of [META_GROUP, ...shards.map((shard) => shard.group), coordinator ?? META_GROUP]) {
-      if (leaders.leaderOf(group) === undefined) return `group ${group} has no leader: \`sherd status\` says more`;
-    }
+    const groups = [META_GROUP, ...shards.map((shard) => shard.group), coordinator ?? META_GROUP];
+    const leaderless = groups.find((group) => leaders.leaderOf(group) === undefined);
+    // The replicas of an old cluster start only after this step.
+    if (leaderless !== undefined && isServedLevel(this.#directory.minPeerLevel))
+      return `group ${leaderless} has no leader: \`sherd status\` says more`;
     this.#directory.raise(
       this.#directory.newest,
       dead.map(({ id }) => id),
@@ -218,8 +224,7 @@ export class Upgrade {
       return `${name} cannot be reached: start it, or, if it will never come back, add --without ${name}`;
     }
     if (!this.#reported.has(id)) return `${name} has only just connected: try again`;
-    const newest = this.#reported.get(id)?.newest ?? LEVEL_1;
-    if (newest >= this.#directory.newest) return undefined;
+    if (this.runsThisRelease(id)) return undefined;
     return `${name} runs an older version of sherd: restart it with this version`;
   }
 
@@ -267,49 +272,51 @@ export class Upgrade {
     return minPeerLevel === LEVEL_1 ? directoryLevel : minPeerLevel;
   }
 
-  /** Raises the level of the groups that this node leads, once all nodes are ready. */
-  tick(): void {
+  /** Raises the level of the groups that this node leads, once all nodes are ready. Call this on every tick. */
+  raiseLevels(): void {
     const directory = this.#directory;
     const inForce = this.#inForce();
     // A directory that was created at this level learns from its groups that the level is in effect.
     if (inForce > directory.recorded.minPeerLevel) directory.raise(inForce, []);
     if (this.#mustAnnounce) this.#deps.hints().send();
     this.#mustAnnounce = false;
-    let agreed: Level | undefined;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads || replica.stateMachine.level >= directory.newest) continue;
-      agreed ??= Math.max(this.#agreedLevel(), inForce);
+      const agreed = Math.max(this.#agreedLevel(replica.stateMachine.level), inForce);
       const level = Math.min(agreed, this.#highestLevelFor(replica));
-      if (replica.stateMachine.level < level) this.#raise(replica, level);
+      if (replica.stateMachine.level < level && isServedLevel(level)) this.#raise(replica, level);
     }
   }
 
-  /** Returns the highest level that all directories are marked with, or that has taken effect in some group. */
-  #agreedLevel(): Level {
+  /**
+   * Returns the highest level that all directories are marked with, or that has taken effect in some group.
+   *
+   * A group that cannot serve at its `current` level does not wait for a node that has failed since the bootstrap or
+   * the opening. That node is refused when it returns, unless it supports the level that peers need anyway.
+   */
+  #agreedLevel(current: Level): Level {
     const { self } = this.#deps;
     const { newest, recorded } = this.#directory;
+    const isBegun = recorded.minPeerLevel === LEVEL_1 || isServedLevel(recorded.minPeerLevel);
+    const ofMissing = isBegun && !isServedLevel(current) ? Math.max(LEVEL_SERVED_MIN, recorded.minPeerLevel) : LEVEL_1;
     let directoryLevel = newest;
     let inForce = LEVEL_1;
     for (const node of this.#deps.map.current.nodes.keys()) {
       const reported = node === self ? { ...recorded, inForce: LEVEL_1 } : this.#reported.get(node);
       inForce = Math.max(inForce, reported?.inForce ?? LEVEL_1);
       const isLeftOut = recorded.deadNodes.includes(node) && !this.#deps.links.isUp(node);
+      const marked = reported?.directoryLevel ?? (this.#isMissing(node) ? ofMissing : LEVEL_1);
       directoryLevel = Math.min(
         directoryLevel,
-        Math.max(reported?.directoryLevel ?? LEVEL_1, isLeftOut ? this.#highestLevelIgnoringDead() : LEVEL_1),
+        Math.max(marked, isLeftOut ? this.#highestLevelIgnoringDead() : LEVEL_1),
       );
     }
     return Math.min(newest, Math.max(directoryLevel, inForce));
   }
 
-  #drawSeeds(): readonly [number, number] {
-    return [this.#deps.env.random32() >>> 0, this.#deps.env.random32() >>> 0];
-  }
-
-  /** At level 2 each shard has seeds of its own, as in release 0.2.0. */
-  #encodeSeeds(level: Level): Uint8Array {
+  #encodeSeeds(): Uint8Array {
     const out = new ByteWriter(8);
-    for (const seed of rulesAt(level).sharesHashSeeds ? this.#hashSeeds : this.#drawSeeds()) out.u32(seed);
+    for (const seed of this.#hashSeeds) out.u32(seed);
     return out.copy();
   }
 
@@ -322,10 +329,10 @@ export class Upgrade {
     coverageProbe("upgrade: format level raised");
     this.#proposed.add(replica);
     // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
-    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds(level)], () => {
+    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#encodeSeeds()], () => {
       this.#proposed.delete(replica);
-      // Cross-shard requests wait until the shards have followed the coordinator.
-      this.#mustAnnounce = this.#deps.map.current.coordinator !== undefined;
+      // Cross-shard requests, and the creation of the coordinator, wait for the shards' levels.
+      this.#mustAnnounce = true;
     });
     replica.requests.submitWrite(request, request.args);
   }

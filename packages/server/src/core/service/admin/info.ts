@@ -264,7 +264,7 @@ const sections: readonly Section[] = [
     name: "Persistence",
     fields: ({ serverInfo, node }) => [
       // ioredis waits until this field is 0. A node opens its ports only after it has recovered its data.
-      ["loading", node.map.standby?.isLoading === true ? 1 : 0],
+      ["loading", node.map.standby?.isLoading === true || node.loadingError !== undefined ? 1 : 0],
       ["async_loading", 0],
       ["rdb_changes_since_last_save", 0],
       ["rdb_bgsave_in_progress", 0],

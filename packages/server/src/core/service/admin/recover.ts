@@ -21,6 +21,9 @@ const NEEDS_SETUSER = errorReply(
   "NOPERM",
   "A recovery reads and replaces the ACL users, so the user also needs +acl|setuser",
 );
+const NOT_OPENED = err(
+  "the node has not opened its data of an old format level. Name the lost nodes in `sherd cluster upgrade --finish --without NAME` first",
+);
 /** No step has a longer name. */
 const STEP_BYTES_MAX = 16;
 
@@ -40,6 +43,7 @@ function apply({ recovery }: NodeApi, bytes: Uint8Array): Reply {
 function recover(node: NodeApi, [name, argument, ...rest]: readonly Uint8Array[]): Reply {
   const { recovery } = node;
   const step = latin1((name as Uint8Array).subarray(0, STEP_BYTES_MAX)).toLowerCase();
+  if (recovery.mustOpenFirst) return NOT_OPENED;
   if (argument === undefined) {
     if (step === "survey") return bulk(encodeSurvey(recovery.survey()));
     return step === "cancel" ? replyOf(recovery.cancel()) : USAGE;

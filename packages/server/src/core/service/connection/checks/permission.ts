@@ -34,11 +34,14 @@ export const MULTI_WHILE_LOADING: ErrorReply = discardedBecauseOf(
 );
 const TRANSACTION_DELIMITERS: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
 
-const isRecoveryStep = (spec: CommandSpec | undefined, [first]: readonly Uint8Array[]): boolean =>
-  spec?.name === "cluster" && first !== undefined && findSubcommand(spec, first)?.name === "cluster|recover";
+/** Whether the command is one that gets a cluster running again after nodes were lost. */
+function isRecoveryStep(spec: CommandSpec | undefined, [first]: readonly Uint8Array[], { node }: SharedState): boolean {
+  const name = spec?.name === "cluster" && first !== undefined ? findSubcommand(spec, first)?.name : undefined;
+  return name === "cluster|recover" || (name === "cluster|finish-upgrade" && node.loadingError !== undefined);
+}
 
 /**
- * Returns the user as whom an unauthenticated client may run CLUSTER RECOVER. A cluster without a quorum can never load
+ * Returns the user as whom an unauthenticated client may run such a command. A cluster without a quorum can never load
  * the current users, so the last known default user applies. A node that has just joined and has no cluster map yet
  * knows no users at all.
  */
@@ -52,7 +55,7 @@ export function checkPermission(
   spec: CommandSpec | undefined,
   args: readonly Uint8Array[],
 ): ErrorReply | undefined {
-  const user = client.user ?? (isRecoveryStep(spec, args) ? userForRecovery(client, shared) : undefined);
+  const user = client.user ?? (isRecoveryStep(spec, args, shared) ? userForRecovery(client, shared) : undefined);
   const [first] = args;
   const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
   if (user === undefined) {
@@ -62,7 +65,7 @@ export function checkPermission(
     // MULTI, EXEC and DISCARD are accepted while the users are loading. If MULTI were rejected and the users then
     // finished loading, the transaction's commands would run one by one.
     if (spec !== undefined && TRANSACTION_DELIMITERS.has(spec.name)) return undefined;
-    return LOADING;
+    return shared.node.loadingError ?? LOADING;
   }
   if (client.transaction?.isInRound === true && spec?.name === "exec") return undefined;
   if (spec === proxyCommands.await) {

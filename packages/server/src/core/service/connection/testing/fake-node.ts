@@ -129,6 +129,7 @@ export class FakeNode implements NodeApi {
   readonly warnings: Readonly<Record<string, unknown>>[] = [];
   /** See `FakeNodeOptions.manual`. */
   manual: boolean;
+  loadingError: NodeApi["loadingError"] = undefined;
   /** The arguments of each call of `finishUpgrade`. `unfinished` is the error that it returns. */
   readonly finished: (readonly string[])[] = [];
   unfinished: string | undefined;
