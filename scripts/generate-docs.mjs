@@ -219,7 +219,6 @@ export function errorsPage(catalogue) {
     "|---|---|",
   ];
   for (const [code, advice] of Object.entries(catalogue)) {
-    if (advice === "This code is no longer raised.") continue;
     const text = [ERROR_MEANINGS[code], REWORDED_ADVICE[code] ?? advice].filter((part) => part !== undefined).join(" ");
     const linked = text
       .replace(`To restore the node, ${REPLACE_STEPS}`, `Then ${REPLACE_LINK}`)

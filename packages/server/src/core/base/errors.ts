@@ -80,7 +80,7 @@ export const errorCatalogue = {
   SHERD_LEVEL_TOO_LOW:
     "The cluster uses formats that this version does not support. The node's data is intact. Start the node on the same directory, with the version that the other nodes run (docs/guide/upgrade.md).",
   SHERD_LEVEL_NOT_YET:
-    "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/run/upgrade.md).",
+    "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/guide/upgrade.md).",
   SHERD_PEER_SAME_ID:
     "Two processes with different data directories, or with copies of one, use the same node id. Stop the process that does not belong to the cluster. If a node has just moved to another address, this ends by itself.",
   SHERD_PEER_SECRET:
@@ -155,10 +155,6 @@ export const errorCatalogue = {
     "Nothing was removed. Stop the nodes with `sherd machine stop NAME`. To delete their data permanently, add --delete-data.",
   SHERD_PROCESS_STAYS:
     "A process that cannot be killed is usually blocked on disk I/O: check the disk. A process of another container or user must be stopped from that container or by that user.",
-  // --- Retired codes. They stay so that programs that name them keep compiling. The manual omits them.
-  SHERD_SNAPSHOT_DAMAGED: "This code is no longer raised.",
-  SHERD_NOT_EMPTY: "This code is no longer raised.",
-  SHERD_UNCOUNTED: "This code is no longer raised.",
 } as const;
 
 export type ErrorCode = keyof typeof errorCatalogue;

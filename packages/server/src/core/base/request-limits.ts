@@ -3,10 +3,7 @@ import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, ONE_ENTRY_COMMAND_BYTES_MAX, PA
 import { NEWEST_RULES, type Rules, rulesAt } from "./rules.ts";
 import { KIB, MIB } from "./units.ts";
 
-/**
- * The limits on what a client may send. They depend on the format level, because below level 3 every request must also
- * be acceptable to nodes of older releases.
- */
+/** The limits on what a client may send, and on what a script may call. */
 export interface RequestLimits {
   readonly level: Level;
   /** The rules of the level, which decide the options and features that a client may use. */
@@ -29,10 +26,13 @@ export interface RequestLimits {
   readonly watchedKeysMax: number;
 }
 
-/** The limits of format levels 1 and 2, at which a command has to fit into one entry. They must never change. */
-export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
-  level: LEVEL_2,
-  rules: rulesAt(LEVEL_2),
+/**
+ * A request within these limits fits into one entry, and needs none of the precautions for large requests. Scripts of
+ * format level 2 are bound by them, so they must never change.
+ */
+export const ONE_ENTRY_REQUEST_LIMITS: RequestLimits = {
+  level: LEVEL_NEWEST,
+  rules: NEWEST_RULES,
   argumentsMax: 16_384,
   argumentBytesMax: LEVEL_2_VALUE_BYTES_MAX,
   commandBytesMax: ONE_ENTRY_COMMAND_BYTES_MAX,
@@ -46,7 +46,7 @@ export const LEVEL_2_REQUEST_LIMITS: RequestLimits = {
 };
 
 /**
- * The limits from format level 3 on. They admit a command with 2^20 elements or with 128 MiB of data, plus a margin for
+ * These limits admit a command with 2^20 elements or with 128 MiB of data, plus a margin for
  * its key, its options and the lengths of its arguments. Every replica holds such a command in memory and applies it in
  * one step, which takes a few seconds.
  */
@@ -66,7 +66,7 @@ export const REQUEST_LIMITS: RequestLimits = {
 };
 
 const LIMITS_BY_LEVEL: readonly RequestLimits[] = LEVELS.map((level) => ({
-  ...(rulesAt(level).hasLargeRequests ? REQUEST_LIMITS : LEVEL_2_REQUEST_LIMITS),
+  ...(rulesAt(level).hasLargeRequests ? REQUEST_LIMITS : ONE_ENTRY_REQUEST_LIMITS),
   level,
   rules: rulesAt(level),
 }));

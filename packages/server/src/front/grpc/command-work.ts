@@ -39,7 +39,7 @@ export interface Command {
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
 export const GRPC_CLIENT = { redirect: false, allowStale: false, database: 0 } as const;
-const NOT_ONCE = err("`once` supports only commands with keys, and below format level 3 only writes to one shard");
+const NOT_ONCE = err("`once` supports only commands with keys");
 
 /** Routes the commands of gRPC calls with the dispatcher, and wraps each as `Work` that a call can retry. */
 export class CommandWork {
@@ -67,10 +67,8 @@ export class CommandWork {
     const dispatcher = this.#dispatcher;
     let route = dispatcher.route(spec, args, GRPC_CLIENT, false);
     // A command in a session is never split.
-    if (route === USE_HANDLER && command.sessionHeaderFor !== undefined && spec.flags.includes("write")) {
-      if (!dispatcher.mayCoordinate(GRPC_CLIENT)) return NOT_ONCE;
+    if (route === USE_HANDLER && isInSession)
       route = dispatcher.routeUnsplit(spec, args, GRPC_CLIENT.database, GRPC_CLIENT);
-    }
     if (typeof route === "number" || route instanceof CoordinatorRoute)
       return this.#unsplit(command, route, client, user);
     return route === USE_HANDLER ? this.#withHandler(command) : route;

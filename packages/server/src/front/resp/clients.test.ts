@@ -78,7 +78,7 @@ test("ioredis as a plain client uses the forwarding port", async () => {
     ]),
   );
   await expect(client.get("k".repeat(16385))).rejects.toThrow("ERR key is 16385 bytes long; at most 16384 are allowed");
-  await expect(client.rename("a", "b")).rejects.toThrow("CROSSSLOT Keys in request don't hash to the same slot");
+  await expect(client.rename("a", "b")).rejects.toThrow("ERR no such key");
   expect(await client.mset({ a: "1", b: "2" })).toBe("OK");
   expect(await client.del("a", "b")).toBe(2);
   const binary = Buffer.from([0, 13, 10, 255, 36, 42]);

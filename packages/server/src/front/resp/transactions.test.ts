@@ -34,7 +34,10 @@ test("ioredis, plain and cluster", async () => {
     expect(replies?.map(([error, value]) => error?.message ?? value)).toEqual(["OK", 2, "ERR no such key", "xy"]);
     await client.del("{a}1");
   }
-  await expect(plain.multi().set("a", "1").set("b", "1").exec()).rejects.toThrow("CROSSSLOT");
+  expect(await plain.multi().set("a", "1").set("b", "1").exec()).toEqual([
+    [null, "OK"],
+    [null, "OK"],
+  ]);
   await plain.watch("{a}w");
   await routed.set("{a}w", "other");
   expect(await plain.multi().set("{a}w", "mine").exec()).toBeNull();

@@ -27,7 +27,7 @@ export interface LargeReplyLimits {
 }
 
 export const LARGE_REPLY_LIMITS: LargeReplyLimits = {
-  // A value of the size that format level 2 allows is not large.
+  // A value that fits into one row is not large.
   largeBytes: 8 * MIB + 64 * KIB,
   // Encoding or copying a piece takes 0.3 to 10 ms.
   pieceBytes: 1 * MIB,

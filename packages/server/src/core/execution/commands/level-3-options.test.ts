@@ -30,8 +30,3 @@ test.each([
   expect(errorAt(LEVEL_2)).toBe(`(error) ${error}`);
   expect(errorAt(LEVEL_3)).not.toBe(`(error) ${error}`);
 });
-
-test.each(["set k v ifeq v", "xadd k acked * f v", "xtrim k maxlen 1 keepref"])("%s needs format level 3", (line) => {
-  const [name, ...args] = line.split(" ").map(latin1Bytes);
-  expect(levelOf(commandByName(name as Uint8Array) as CommandSpec, slot(0), args)).toBe(LEVEL_3);
-});

@@ -27,11 +27,3 @@ test.each([
   expect(replyAt(LEVEL_3)).toBe(reply);
   expect(replyAt(LEVEL_4)).not.toBe(reply);
 });
-
-test.each(["zunionstore z 1 z aggregate count", "xreadgroup group g c claim 0 streams s >", `set k v px ${HUGE}`])(
-  "%s needs format level 4",
-  (line) => {
-    const [name, ...args] = line.split(" ").map(latin1Bytes);
-    expect(levelOf(commandByName(name as Uint8Array) as CommandSpec, slot(0), args)).toBe(4);
-  },
-);

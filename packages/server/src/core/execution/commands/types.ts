@@ -166,11 +166,9 @@ export interface CommandSpec {
   readonly opcode: number;
   /**
    * The format level that introduced the command. The command enters a shard's log only when the shard has reached that
-   * level, because a replica of an older release could not apply it.
+   * level, because a replica of the last release could not apply it. Scripts of a lower level cannot call it.
    */
   readonly level: Level;
-  /** Replaces `level` for a command whose arguments decide which format level it needs. */
-  readonly levelWith?: (args: readonly Uint8Array[]) => Level;
 
   // --- Arguments, flags and keys
 

@@ -293,8 +293,7 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
   /** The flushes and swaps that the commit record names. */
   get changedDatabases(): ChangedDatabases | undefined {
     const { clearedDatabases } = this.#deps.rows;
-    if (clearedDatabases.length + this.swaps.length === 0 || !rulesAt(this.level).recordsChangedDatabases)
-      return undefined;
+    if (clearedDatabases.length + this.swaps.length === 0) return undefined;
     return { cleared: databaseSetOf(clearedDatabases), swapped: databaseSetOf(this.swaps.flat()) };
   }
 
@@ -303,7 +302,7 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
    * before the flush would lack the writes of earlier requests.
    */
   mayChangeDatabases(): boolean {
-    return this.#deps.running.index === 0 || !rulesAt(this.level).recordsChangedDatabases;
+    return this.#deps.running.index === 0;
   }
 
   #beginDatabaseChange(): boolean {

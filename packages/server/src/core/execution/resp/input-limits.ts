@@ -39,7 +39,7 @@ export interface AuthState {
   readonly isAnonymousAccessUnknown: boolean;
 }
 
-/** Provides the current limits on requests. They rise when an upgrade of the cluster finishes. */
+/** Provides the current limits on requests. Their rules change when an upgrade of the cluster finishes. */
 export interface LimitsSource {
   readonly requestLimits: RequestLimits;
 }

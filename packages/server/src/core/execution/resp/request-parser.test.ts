@@ -1,7 +1,13 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesEqual, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX, latin1, latin1Bytes } from "../../base/index.ts";
+import {
+  bytesEqual,
+  LEVEL_2_VALUE_BYTES_MAX,
+  latin1,
+  latin1Bytes,
+  ONE_ENTRY_REQUEST_LIMITS,
+} from "../../base/index.ts";
 import {
   INLINE_BYTES_MAX,
   INPUT_BYTES_EXEMPT,
@@ -34,7 +40,7 @@ type Found = readonly string[] | { readonly refused: string } | { readonly broke
 
 /** The limits of level 2 are small enough to reach quickly. */
 const parserOf = (budget: Budget): RequestParser =>
-  new RequestParser(budget, undefined, { requestLimits: LEVEL_2_REQUEST_LIMITS });
+  new RequestParser(budget, undefined, { requestLimits: ONE_ENTRY_REQUEST_LIMITS });
 
 /** Returns everything that the parser can produce now, with arguments decoded as latin1. */
 function drain(parser: RequestParser): Found[] {
@@ -192,13 +198,13 @@ test("the refusal comes before the value does, and the value is never kept", () 
 });
 
 test("commands with too many arguments or too many bytes are skipped", () => {
-  const many = encodeCommand(["DEL", ...Array.from({ length: LEVEL_2_REQUEST_LIMITS.argumentsMax }, () => "k")]);
+  const many = encodeCommand(["DEL", ...Array.from({ length: ONE_ENTRY_REQUEST_LIMITS.argumentsMax }, () => "k")]);
   const parser = parserOf(new Budget());
   parser.push(many);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([
     {
-      refused: `the command has ${LEVEL_2_REQUEST_LIMITS.argumentsMax + 1} arguments; at most ${LEVEL_2_REQUEST_LIMITS.argumentsMax} are allowed`,
+      refused: `the command has ${ONE_ENTRY_REQUEST_LIMITS.argumentsMax + 1} arguments; at most ${ONE_ENTRY_REQUEST_LIMITS.argumentsMax} are allowed`,
     },
     ["PING"],
   ]);

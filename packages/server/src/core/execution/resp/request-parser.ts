@@ -1,9 +1,9 @@
 import {
   EMPTY_BYTES,
   INPUT_MEMORY_FULL_TEXT,
-  LEVEL_2_REQUEST_LIMITS,
   latin1,
   ONE_ENTRY_COMMAND_BYTES_MAX,
+  ONE_ENTRY_REQUEST_LIMITS,
   REQUEST_LIMITS,
 } from "../../base/index.ts";
 import {
@@ -141,11 +141,11 @@ export class RequestParser {
   }
 
   /**
-   * Whether the command has more than 16,384 arguments or about 8 MiB, which are the limits of format level 2. Level 3
-   * allows larger commands, and the connection reserves memory for them until they complete.
+   * Whether the command has more than 16,384 arguments or about 8 MiB, and so does not fit into one entry. The
+   * connection reserves memory for such a command until it completes.
    */
-  get exceedsLevel2Limits(): boolean {
-    const { argumentsMax, argumentBytesMax } = LEVEL_2_REQUEST_LIMITS;
+  get exceedsOneEntry(): boolean {
+    const { argumentsMax, argumentBytesMax } = ONE_ENTRY_REQUEST_LIMITS;
     return this.#argCount > argumentsMax || this.receivedBytes > argumentBytesMax;
   }
 
@@ -252,7 +252,7 @@ export class RequestParser {
           this.close();
           this.#setSource(EMPTY_BYTES);
           // Likewise, free `#bounds` if a command with very many arguments has made it large.
-          if (this.#bounds.length > 2 * LEVEL_2_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
+          if (this.#bounds.length > 2 * ONE_ENTRY_REQUEST_LIMITS.argumentsMax) this.#bounds.length = 0;
           return Parsed.needsInput;
         }
         if (this.#bytes[this.#at] !== STAR) {

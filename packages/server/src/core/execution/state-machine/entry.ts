@@ -42,9 +42,9 @@ export const NO_PIPELINE = 0;
 export const PIPELINE_ID_MAX: number = 2 ** 30 - 1;
 /** This bit in the upper half of the session field says that a pipeline id follows. It needs format level 3. */
 const HAS_PIPELINE_ID = 0x2000_0000;
-/** This bit in the same half is `DecodedCommand.isDiskFull`. It needs the rule `runsScriptsOnFullDisk`. */
+/** This bit in the same half is `DecodedCommand.isDiskFull`. It needs format level 4. */
 const IS_DISK_FULL = 0x1000_0000;
-/** This bit is `DecodedCommand.isOverCeiling`. It needs the rule `limitsDataSize`. */
+/** This bit is `DecodedCommand.isOverCeiling`. It needs format level 4. */
 const IS_OVER_CEILING = 0x0800_0000;
 /** These six bits are `DecodedCommand.memoryShare`. They need the rule `logsMemoryShare`. */
 const MEMORY_SHARE = 0x07e0_0000;

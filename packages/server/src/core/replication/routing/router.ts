@@ -344,7 +344,7 @@ export class Router {
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if
       // an operator has to act first, for example because a node still runs an older version.
-      const operatorAdvice = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
+      const operatorAdvice = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, args));
       if (operatorAdvice === undefined) return false;
       refusal = levelTooLowError(operatorAdvice);
     }
@@ -417,7 +417,7 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
  * version might be unable to apply it. Reads never need a higher level, because they are not logged.
  */
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
-  spec.flags.includes("write") && !fitsLevel(stateMachine.level, spec, slot, args);
+  spec.flags.includes("write") && !fitsLevel(stateMachine.level, spec, args);
 
 /** Whether a write was refused because its shard has not reached the format level that it needs. */
 export const isLevelTooLow = (reply: Reply): boolean =>

@@ -20,8 +20,6 @@ import type { Caller } from "./sources.ts";
 const NAME_BYTES_MAX = 64;
 const LEASE_GROUPS_MAX = 32_768;
 
-const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "A continuous backup needs format level 4.").message);
-const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising its format level");
 const NEEDS_ACL_LIST = errorReply("NOPERM", "To read the users, the user must be allowed to run ACL LIST");
 const LEASE_TOO_LARGE = err(`a lease has a name of up to ${NAME_BYTES_MAX} bytes and up to ${LEASE_GROUPS_MAX} groups`);
 
@@ -86,29 +84,24 @@ function renewLease(node: NodeApi, args: Args): Result {
     if (group === undefined || from === undefined) return NOT_AN_INTEGER;
     keepFrom.set(group, index(from));
   }
-  const { leases } = node.archive;
-  if (restorableToMs !== TIME_WITHDRAWN) return leases.renew(name, keepFrom, restorableToMs);
-  // An older node would keep writing its time back to the cluster map.
-  return leases.renew(name, keepFrom, node.rulesOf(META_GROUP).withdrawsRestorableTime ? "withdrawn" : undefined);
+  return node.archive.leases.renew(name, keepFrom, restorableToMs === TIME_WITHDRAWN ? "withdrawn" : restorableToMs);
 }
 
 /** The subcommands of SHERD.ARCHIVE. The caller must check that the user may read all keys. */
 export function archiveHandlers(node: NodeApi): NodeHandlers<Caller> {
-  const ifUpgraded =
+  const ofArchiver =
     (handler: (node: NodeApi, args: Args, client: Caller) => Result): NodeHandler<Caller> =>
     (args, client) => {
       client.readsArchive = true;
-      if (coordinatorOf(node.map) !== undefined && node.rulesOf(META_GROUP).hasArchive)
-        return handler(node, args, client);
-      return rulesAt(node.requestLimits.level).hasArchive ? STARTING : NOT_UPGRADED;
+      return handler(node, args, client);
     };
   return {
-    "sherd.archive|chunk": ifUpgraded(readChunk),
-    "sherd.archive|close": ifUpgraded(closeRows),
-    "sherd.archive|forget": ifUpgraded(() => replyLater((done) => node.archive.leases.forget(done))),
-    "sherd.archive|lease": ifUpgraded(renewLease),
-    "sherd.archive|log": ifUpgraded(readLog),
-    "sherd.archive|map": ifUpgraded(readMap),
-    "sherd.archive|open": ifUpgraded(openRows),
+    "sherd.archive|chunk": ofArchiver(readChunk),
+    "sherd.archive|close": ofArchiver(closeRows),
+    "sherd.archive|forget": ofArchiver(() => replyLater((done) => node.archive.leases.forget(done))),
+    "sherd.archive|lease": ofArchiver(renewLease),
+    "sherd.archive|log": ofArchiver(readLog),
+    "sherd.archive|map": ofArchiver(readMap),
+    "sherd.archive|open": ofArchiver(openRows),
   };
 }

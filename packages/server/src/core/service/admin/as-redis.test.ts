@@ -182,7 +182,8 @@ describe.skipIf(version === undefined)("as Redis", () => {
   const ask = async (line: string): Promise<Shown> => shown(await redis.value(line.split(" ").map(latin1Bytes)));
 
   test("replies to administrative commands are the same", async () => {
-    const { client } = world();
+    const { client, node } = world();
+    node.holding = () => ({ applied: 1, own: 1, matched: [] });
     for (const line of SAME) {
       expect(sorted(line, client.ask(...line.split(" "))), line).toEqual(sorted(line, await ask(line)));
     }

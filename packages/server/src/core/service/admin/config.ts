@@ -21,13 +21,10 @@ const CONFIRMATION_MS_MAX = 2_000;
 export const namePattern = (pattern: Uint8Array): Glob =>
   new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
 
-const isUpgraded = ({ requestLimits }: AdminSources["node"]): boolean => requestLimits.rules.hasKeyspaceEvents;
-
 function get(args: readonly Uint8Array[], caller: Caller, { settings, node, serverInfo }: AdminSources): Reply {
   const isStandalone = modeFor(caller, serverInfo) === "standalone";
   const patterns = args.map(namePattern);
-  const beforeUpgrade = isUpgraded(node) ? {} : { notifyKeyspaceEvents: settings.eventsBeforeUpgrade };
-  const ofCluster = formatClusterSettings({ ...clusterSettingsOf(node.map), ...beforeUpgrade }).filter(([name]) =>
+  const ofCluster = formatClusterSettings(clusterSettingsOf(node.map)).filter(([name]) =>
     patterns.some((pattern) => pattern.matches(name)),
   );
   const actual = new Map([
@@ -57,7 +54,7 @@ function set(args: readonly Uint8Array[], caller: Caller, sources: AdminSources)
   for (let at = 0; at < args.length; at += 2) {
     pairs.push([quotedName(args[at] as Uint8Array), utf8(args[at + 1] as Uint8Array)]);
   }
-  const change = settings.prepare(pairs, isUpgraded(node));
+  const change = settings.prepare(pairs);
   if (typeof change === "string") return err(change);
   const parameters = setsAllNodes(caller, sources) ? change.parameters : undefined;
   const applyLocally = (): Reply => {

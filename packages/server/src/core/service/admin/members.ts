@@ -19,9 +19,6 @@ export const NODE_NAME_BYTES_MAX = 255;
 const TOKEN_MS = 24 * 60 * 60 * 1_000;
 const TOKEN_BYTES = 26;
 const OLD_TOKEN_DIGITS = 40;
-const NOT_UPGRADED = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "Changing the number of replicas needs format level 7.").message,
-);
 
 const textOf = (name: Uint8Array | undefined): string =>
   utf8((name ?? new Uint8Array(0)).subarray(0, NODE_NAME_BYTES_MAX));
@@ -77,7 +74,6 @@ export function memberHandlers(sources: AdminSources): NodeHandlers<unknown> {
     "cluster|replace-node": (names) =>
       changeNodes(node, names, (draft, name) => replaceNode(draft, name, (id) => id === node.id || node.isUp(id))),
     "cluster|set-replicas": ([count]) => {
-      if (!node.rulesOf(META_GROUP).choosesReplicaCount) return NOT_UPGRADED;
       const text = textOf(count);
       return change(node, (draft) => setReplicaCount(draft, /^\d+$/.test(text) ? Number(text) : Number.NaN));
     },

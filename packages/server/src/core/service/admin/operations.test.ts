@@ -451,21 +451,13 @@ test("MEMORY and OBJECT: some of their subcommands run on shards", () => {
 });
 
 test("INFO keyspace does not wait for a shard that has no leader", () => {
-  const { node, client } = world({ manual: true, coordinator: true });
+  const { node, client } = world({ manual: true });
   node.leaderless = true;
   expect(client.ask("INFO", "keyspace")).toBe("# Keyspace\r\n");
 });
 
-test("INFO keyspace asks the leaders only from format level 3 on, when the cluster has a coordinator", () => {
-  for (const coordinator of [false, true]) {
-    const { node, client } = world({ coordinator });
-    expect(client.ask("INFO", "keyspace")).toBe("# Keyspace\r\n");
-    expect(node.executed).toEqual(coordinator ? ["keys.shard"] : []);
-  }
-});
-
 test("INFO keyspace stops asking the leaders while too many of its reads are unanswered", () => {
-  const { node } = world({ manual: true, coordinator: true });
+  const { node } = world({ manual: true });
   const reads: Request[] = [];
   node.execute = (request) => void reads.push(request);
   const counts = new LeaderKeyCounts(node);

@@ -3,8 +3,6 @@ import { AsyncReply, array, err, integer, OK, type Reply, SYNTAX_ERROR, word } f
 import type { ChangeMembers, NodeApi } from "../../node/index.ts";
 import { planCopysets, stayingNodesOf } from "../../replication/cluster/index.ts";
 
-const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "Rebalancing replicas needs format level 5.").message);
-
 const cancel: ChangeMembers = (draft) => {
   if (draft.membership.targets !== undefined) draft.set({ targets: undefined });
   return undefined;
@@ -14,7 +12,6 @@ const cancel: ChangeMembers = (draft) => {
 export function rebalanceReplicas(node: NodeApi, args: readonly Uint8Array[]): Reply | AsyncReply {
   const mode = args[0] && word(args[0]);
   if (args.length > 1 || (args.length === 1 && mode !== "dryrun" && mode !== "cancel")) return SYNTAX_ERROR;
-  if (!node.rulesOf(META_GROUP).hasReplicaTargets) return NOT_UPGRADED;
   let result: Reply = OK;
   const start: ChangeMembers = (draft) => {
     const { map, membership } = draft;

@@ -169,10 +169,6 @@ test("a demoted node names the other site's nodes as masters and sentinels, or a
   expect(address()).toMatch(/^-IDONTKNOW This cluster is demoted/);
   expect(client.ask("SENTINEL", "MASTERS")).toEqual([]);
   expect(sentinels()).toEqual(HOSTS.slice(1));
-
-  // Level 7 has no such field.
-  Object.assign(node.map, { otherSite: undefined });
-  expect(address()).toBe(null);
 });
 
 test("a node with unhealthy links names itself only if it has been elected", () => {

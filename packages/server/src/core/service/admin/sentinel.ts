@@ -95,19 +95,17 @@ export function sentinelHandlers(sources: AdminSources): NodeHandlers<Caller> {
     (reply: (caller: Caller) => Reply, otherwise: Reply = NO_SUCH_PRIMARY): NodeHandler<Caller> =>
     ([name], caller) =>
       isPrimaryName(name as Uint8Array) ? reply(caller) : otherwise;
-  /** A demotion at format level 7 keeps the reply that it had then. */
-  const lookUp = (caller: Caller, show: (shown: NamedNode) => Reply, atLevel7: Reply): Reply => {
+  const lookUp = (caller: Caller, show: (shown: NamedNode) => Reply): Reply => {
     const chosen = primary.choose(KEEPS_ANSWER.test(caller.libraryName));
     const shown = chosen ?? (ASKS_NEXT_SENTINEL.test(caller.libraryName) ? undefined : primary.guess());
     if (shown !== undefined) return show(shown);
-    if (!primary.isDemoted) return OTHER_NODES_KNOW;
-    return node.map.otherSite === undefined ? atLevel7 : OTHER_SITE_KNOWS;
+    return primary.isDemoted ? OTHER_SITE_KNOWS : OTHER_NODES_KNOW;
   };
   const showAddress = ({ addresses }: NamedNode): Reply =>
     array([bulkText(addresses.host), bulkText(String(addresses.respPort))]);
-  const address = named((caller) => lookUp(caller, showAddress, NIL_ARRAY), NIL_ARRAY);
+  const address = named((caller) => lookUp(caller, showAddress), NIL_ARRAY);
   // A guess is not flagged here, because node-redis would wait for it instead of asking the next sentinel.
-  const one = named((caller) => lookUp(caller, (shown) => describePrimary(sources, shown, "master"), DEMOTED));
+  const one = named((caller) => lookUp(caller, (shown) => describePrimary(sources, shown, "master")));
   // redis-py uses this command. It fails at an error, but asks the next sentinel if the master is down.
   const all = (): Reply => {
     const chosen = primary.choose();

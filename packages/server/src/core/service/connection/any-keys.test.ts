@@ -108,21 +108,6 @@ test("a multi-shard read fails with the error of the shard that failed", () => {
   expect(client.ask("MGET", "foo", "bar")).toBe("-CLUSTERDOWN The shard has no leader");
 });
 
-test("a command that cannot be split is rejected, with advice to use a hash tag", () => {
-  const { client, node } = two();
-  const apart = /^-CROSSSLOT .*"foo" is in shard 2, "bar" in shard 1\. Give them the same \{hash tag\}/;
-  expect(client.ask("MSETNX", "foo", "1", "bar", "2")).toMatch(apart);
-  expect(client.ask("RENAME", "foo", "bar")).toMatch(apart);
-  client.ask("MULTI");
-  client.ask("SET", "foo", "1");
-  client.ask("SET", "bar", "1");
-  expect(client.ask("EXEC")).toMatch(apart);
-  client.ask("WATCH", "foo");
-  expect(client.ask("WATCH", "bar")).toMatch(apart);
-  expect(node.rows.size).toBe(0);
-  expect(client.ask("RENAME", "foo", "a")).toBe("-ERR no such key");
-});
-
 test("WAIT covers each shard that a multi-shard command wrote to", () => {
   const { client, node } = two();
   const asked: number[] = [];

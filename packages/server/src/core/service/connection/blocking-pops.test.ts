@@ -7,7 +7,7 @@ const PROBE = "observe.probe";
 
 /** The list has an element, and the probe of alice's BLPOP is in flight. */
 function probing() {
-  const { node, client, another } = world({ coordinator: true });
+  const { node, client, another } = world();
   const admin = another();
   admin.ask("RPUSH", "l", "job");
   admin.ask("ACL", "SETUSER", "alice", "on", "nopass", "~*", "+@all");
@@ -24,21 +24,11 @@ function probing() {
   return { node, client, admin, finish };
 }
 
-test.each([
-  ["a connection whose last pop has found an element skips the probe", true, [PROBE, "blpop", "blpop"]],
-  ["no probe is sent while older nodes may not know it", false, ["blpop", "blpop"]],
-])("%s", (_, coordinator, sent) => {
-  const { node, client } = world({ coordinator });
+test("a connection whose last pop has found an element skips the probe", () => {
+  const { node, client } = world();
   client.ask("RPUSH", "l", "1", "2");
   for (const element of ["1", "2"]) expect(client.ask("BLPOP", "l", "0")).toEqual(["l", element]);
-  expect(node.executed).toEqual(["rpush", ...sent]);
-});
-
-test("a shard below level 6 is probed with a read that it knows", () => {
-  const { node, client } = world({ coordinator: true, manual: true });
-  node.rulesOf = () => rulesAt(5);
-  client.send("BLPOP", "l", "0");
-  expect(node.executed).toEqual(["observe.confirm"]);
+  expect(node.executed).toEqual(["rpush", PROBE, "blpop", "blpop"]);
 });
 
 test("a timeout or a half-close during the probe does not deny an element", () => {

@@ -214,7 +214,7 @@ export class CommandIntake {
     const parser = this.#parser;
     // Handling a command this large blocks the thread for a while. The work meter tells the peers that this node is
     // busy, so that they do not start an election.
-    if (parser.exceedsLevel2Limits)
+    if (parser.exceedsOneEntry)
       this.#node.meter.add(handlingWorkOf(parser.argEnd(parser.argCount - 1) - parser.argStart(0)));
     const spec = findCommand(parser.source, parser.argStart(0), parser.argEnd(0));
     if (spec?.family === "proxy" && takeTag(spec, this.#client)) return true;
@@ -255,9 +255,7 @@ export class CommandIntake {
     const isInMulti = this.#transactions?.isInMulti === true;
     // `tracker` exists if CLIENT TRACKING is on. CLIENT CACHING applies to the next command or whole transaction.
     if (!isInMulti) this.#client.tracker?.beginCommand(spec);
-    const tooLarge = parser.exceedsLevel2Limits
-      ? this.#largeCommands.checkAndReserve(spec, args, isInMulti)
-      : undefined;
+    const tooLarge = parser.exceedsOneEntry ? this.#largeCommands.checkAndReserve(spec, args, isInMulti) : undefined;
     if (tooLarge !== undefined) return this.#reject(spec, args, tooLarge);
     const client = this.#client;
     if (client.user?.unrestricted !== true) {

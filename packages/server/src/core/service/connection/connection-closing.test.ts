@@ -58,8 +58,12 @@ test("a half-close unblocks the client, which still gets an element that is alre
   waiting.node.iterate();
   expect([waiting.client.take(), waiting.client.closed]).toEqual([[null], true]);
 
-  const taking = world(manual);
+  const taking = world();
+  taking.client.ask("RPUSH", "l", "1");
+  taking.node.manual = true;
   taking.client.send("BLPOP", "l", "0");
+  // The probe finds the element.
+  taking.node.answer();
   taking.client.connection.onEnd();
   taking.node.iterate();
   expect(taking.client.closed).toBe(false);
@@ -78,7 +82,8 @@ test("a notification for a disconnected client is passed on to the next blocked 
   const passed = node.waiting.at(-1) as Request;
   expect([passed.spec, decodeKeyWait(passed.slot, passed.args).leftMs]).toEqual([KEY_WAIT, 0]);
   passed.complete({ type: "integer", value: 0 });
-  expect(node.waiting).toHaveLength(2);
+  // These are the poll, its cancellation and the release of its offer.
+  expect(node.waiting).toHaveLength(3);
 });
 
 test("a blocked client is read, within a limit, so that its disconnect is noticed", () => {
@@ -94,7 +99,7 @@ test("a blocked client is read, within a limit, so that its disconnect is notice
 
 test("a disconnected client's commands still execute, and its state is freed", () => {
   const { node, client, connections } = world(manual);
-  client.pipeline(["SET", "k", "1"], ["GET", "k"]);
+  client.pipeline(["SET", "k", "1"], ["MEMORY", "USAGE", "k"]);
   client.connection.onClose();
   expect(connections.size).toBe(0);
   node.answerAll();
@@ -132,6 +137,8 @@ test("at shutdown a connection keeps serving until it is idle, and then closes",
 
 test("after the shutdown deadline a connection replies to what has arrived, and discards further input", () => {
   const { node, client } = world(manual);
+  // After READONLY a read is not logged, so it waits for the write.
+  client.ask("READONLY");
   client.pipeline(["SET", "k", "1"], ["GET", "k"], ["PING"]);
   // Input that cannot be processed yet stays in the kernel's buffers.
   client.send("GET", "k");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_2_VALUE_BYTES_MAX, ONE_ENTRY_REQUEST_LIMITS } from "../../base/index.ts";
 import { CONNECTIONS_MAX } from "../admin/settings/settings.ts";
 import { FakeClient } from "./testing/fake-client.ts";
 import { world } from "./testing/world.ts";
@@ -57,7 +57,7 @@ test("a slot that no shard owns is CLUSTERDOWN", () => {
 
 test("an oversized command is rejected, and the connection and its other commands continue", () => {
   const { node, client } = world();
-  node.requestLimits = LEVEL_2_REQUEST_LIMITS;
+  node.requestLimits = ONE_ENTRY_REQUEST_LIMITS;
   const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX + 1);
   client.pipeline(["SET", "a", "1"], ["SET", "k", value], ["GET", "k".repeat(1025)], ["GET", "a"]);
   expect(client.take()).toEqual([

@@ -7,7 +7,7 @@ import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 
 /** With three shards, the keys a, b and c are in three different ones. */
-const cluster = { shards: 3, coordinator: true } as const;
+const cluster = { shards: 3 } as const;
 const coordinated = (node: FakeNode): string[] => [...node.coordinated].map(({ spec }) => spec.name);
 const lastCoordinated = (node: FakeNode): Request => [...node.coordinated].at(-1) as Request;
 
@@ -53,6 +53,8 @@ test("a repeated SHERD.FORWARD does not wait for earlier writes, so they can sha
 
 test("a connection switches between shards and coordinator only when it has nothing in flight", () => {
   const { node, client } = world({ ...cluster, manual: true });
+  // After READONLY a read does not join others at the coordinator.
+  client.ask("READONLY");
   client.pipeline(["SET", "c", "1"], ["COPY", "c", "a"], ["COPY", "a", "b"], ["GET", "b"], ["GET", "c"]);
   const rounds: string[][] = [];
   while (node.waiting.length > 0) {
@@ -136,7 +138,7 @@ describe("commands on all shards", () => {
   const SHA_OF_RETURN_1 = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
 
   test("make their transaction go to the coordinator, also with one shard", () => {
-    const { node, client } = world({ coordinator: true });
+    const { node, client } = world();
     expect(exec(client, "SET a 1", "SELECT 1", "DBSIZE", "SELECT 0", "KEYS *")).toEqual(["OK", "OK", 0, "OK", ["a"]]);
     client.pipeline(["MULTI"], ["SCRIPT", "LOAD", "return 1"], ["SCRIPT", "EXISTS", SHA_OF_RETURN_1], ["EXEC"]);
     expect(client.take().at(-1)).toEqual([SHA_OF_RETURN_1, [1]]);
@@ -222,10 +224,9 @@ describe("SHERD.OPTION", () => {
     expect(startedAtOnce()).toBe(4);
   });
 
-  test("rejects unknown names and values, and atomicity that the cluster cannot give", () => {
+  test("rejects unknown names and values", () => {
     const { client } = world({ shards: 3 });
     expect(client.ask("SHERD.OPTION", "nothing", "yes")).toMatch(/^-ERR unknown option/);
     expect(client.ask("SHERD.OPTION", "ordered-pipelines", "1")).toMatch(/^-ERR the value must be/);
-    expect(client.ask("SHERD.OPTION", "atomic-multi-key-commands", "yes")).toMatch(/finish the upgrade/);
   });
 });

@@ -5,7 +5,7 @@ import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 
 /** Each of the keys a, b and c is in another shard. */
-const cluster = { manual: true, shards: 3, coordinator: true };
+const cluster = { manual: true, shards: 3 };
 const commands = (text: string): string[][] => text.split("; ").map((line) => line.split(" "));
 const waiting = (node: FakeNode): string[] => node.waiting.map(({ spec }) => spec.name);
 const published = (node: FakeNode): string[] => node.published.map(({ message }) => message);

@@ -8,7 +8,7 @@ import { COORDINATOR_RUNS_MAX, SHARD_RUNS_MIN } from "../dispatch/scripts/script
 import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 
-const cluster = { manual: true, shards: 3, coordinator: true } as const;
+const cluster = { manual: true, shards: 3 } as const;
 /** With three shards, each of these keys is in another one. */
 const KEYS = ["a", "b", "c"] as const;
 const APPEND_TO = "return redis.call('APPEND', ARGV[1], ARGV[2])";
@@ -66,7 +66,7 @@ test.each([
   expect(latin1(node.rows.get("a")?.payload ?? new Uint8Array())).not.toBe("first");
 });
 
-test("a script holds back the commands for other shards, unless there is only one or no coordinator", () => {
+test("a script holds back the commands for other shards, unless there is only one", () => {
   const sent = (options: object): string[] => {
     const { node, client } = world({ ...cluster, ...options });
     client.pipeline(["EVAL", APPEND_TO, "1", "a", "b", "1"], ["SET", "a", "x"], ["SET", "b", "2"]);
@@ -74,7 +74,6 @@ test("a script holds back the commands for other shards, unless there is only on
   };
   expect(sent({})).toEqual(["eval", "set"]);
   expect(sent({ shards: 1 })).toEqual(["eval", "set", "set"]);
-  expect(sent({ coordinator: false })).toEqual(["eval", "set", "set"]);
 });
 
 test("a script that has long stayed in its shard holds back nothing, until it is escalated or pipelines are ordered", () => {
@@ -154,7 +153,7 @@ test("a script that keeps meeting locks holds back other shards again, but still
 });
 
 test("an escalated take of a blocking command and an escalated part of a multi-key command go to the coordinator", () => {
-  const { node, client } = world({ shards: 3, coordinator: true });
+  const { node, client } = world({ shards: 3 });
   client.ask("RPUSH", "a", "job");
   node.reply = (request) => (node.coordinated.has(request) ? undefined : NEEDS_COORDINATOR);
   expect(client.ask("BLPOP", "a", "0")).toEqual(["a", "job"]);
@@ -163,7 +162,7 @@ test("an escalated take of a blocking command and an escalated part of a multi-k
 });
 
 test("FLUSHALL on the cluster port is repeated while a shard has locks, but not for ever", () => {
-  const { node, another, after } = world({ coordinator: true });
+  const { node, another, after } = world();
   const client = another(true);
   client.ask("SET", "a", "1");
   node.reply = () => NEEDS_COORDINATOR;
@@ -221,7 +220,6 @@ describe("whatever is escalated, retried or postponed", () => {
       fc.property(pipelines, fc.array(fc.nat(), { maxLength: 80, size: "max" }), (commands, choices) => {
         reference.rows.clear();
         const { node, connections, client } = world(cluster);
-        node.logsReads = choices.length % 2 === 1;
         const broken = new Set<string>();
         client.pipeline(...commands);
         for (let at = 0; node.waiting.length > 0; at += 1) {

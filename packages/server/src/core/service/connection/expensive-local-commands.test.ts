@@ -135,7 +135,7 @@ test("the local commands of many EXECs are time-sliced, although a shard complet
 });
 
 test("the replies to INFO keyspace are rendered in time slices, although the key counts arrive all at once", () => {
-  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs, { manual: true, coordinator: true });
+  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs, { manual: true });
   const clients = [client, another(), another()];
   for (const each of clients) each.sendRaw("INFO cpu keyspace\r\n".repeat(100));
   // Only the first command of each pipeline has started.

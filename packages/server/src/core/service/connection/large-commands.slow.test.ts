@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_2_REQUEST_LIMITS, REQUEST_LIMITS, TICK_MS } from "../../base/index.ts";
+import { ONE_ENTRY_REQUEST_LIMITS, REQUEST_LIMITS, TICK_MS } from "../../base/index.ts";
 import { world } from "./testing/world.ts";
 
 const MIB = 1024 * 1024;
@@ -53,7 +53,7 @@ test("commands that cannot be divided into parts keep the limits of level 2", ()
 test("the limits of an open connection rise when the upgrade finishes", () => {
   const { node, client } = world();
   const [key, channel] = ["k".repeat(16 * 1024), "c".repeat(16 * 1024)];
-  node.requestLimits = LEVEL_2_REQUEST_LIMITS;
+  node.requestLimits = ONE_ENTRY_REQUEST_LIMITS;
   expect(client.ask("GET", key)).toBe("-ERR key is 16384 bytes long; at most 1024 are allowed");
   expect(client.ask("PUBLISH", channel, "x")).toMatch(/at most 1024 are allowed/);
   expect(client.ask("DEL", ...many(20_000))).toBe("-ERR the command has 20001 arguments; at most 16384 are allowed");

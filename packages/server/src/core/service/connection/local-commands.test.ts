@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_2_REQUEST_LIMITS } from "../../base/index.ts";
+import { ONE_ENTRY_REQUEST_LIMITS } from "../../base/index.ts";
 import { allCommands } from "../../execution/commands/index.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, type Shown, testServerInfo } from "./testing/fake-client.ts";
@@ -74,14 +74,15 @@ test("CLIENT stores the name and library that a client sets", () => {
 test("COMMAND INFO and DOCS with repeated names return a bounded reply", () => {
   const { client } = connect();
   client.ask("HELLO", "3");
-  const many = (name: string): string[] => Array.from({ length: LEVEL_2_REQUEST_LIMITS.argumentsMax - 2 }, () => name);
+  const many = (name: string): string[] =>
+    Array.from({ length: ONE_ENTRY_REQUEST_LIMITS.argumentsMax - 2 }, () => name);
   expect(client.ask("COMMAND", "INFO", ...many("client"))).toMatch(
     /^-ERR too many command names: .* at most \d+ commands/,
   );
   expect(client.ask("COMMAND", "INFO", "get", "get")).toHaveLength(2);
   // Some clients ask about every command they know. Unknown names cost nothing.
   const unknown = client.ask("COMMAND", "INFO", ...many("nosuch")) as Shown[];
-  expect([unknown.length, unknown[0]]).toEqual([LEVEL_2_REQUEST_LIMITS.argumentsMax - 2, null]);
+  expect([unknown.length, unknown[0]]).toEqual([ONE_ENTRY_REQUEST_LIMITS.argumentsMax - 2, null]);
   // RESP2 encodes a map as an array of alternating names and descriptions.
   client.ask("HELLO", "2");
   expect(client.ask("COMMAND", "DOCS", ...many("client"))).toHaveLength(2);

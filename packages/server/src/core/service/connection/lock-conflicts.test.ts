@@ -8,8 +8,7 @@ const WAIT = "keys.shard";
 const LATE_BATCH = integer(FALLBACK_PERIOD_BATCHES - 1);
 
 function cluster() {
-  const { node, ...rest } = world({ manual: true, shards: 3, coordinator: true });
-  node.logsReads = true;
+  const { node, ...rest } = world({ manual: true, shards: 3 });
   /** Gives the oldest requests these replies, or else runs all. Returns what is in flight afterwards. */
   const step = (...replies: Reply[]): string[] => {
     if (replies.length === 0) node.answerAll();

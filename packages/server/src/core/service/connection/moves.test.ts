@@ -8,7 +8,7 @@ import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
 
 /** The first shard has the keys b (slot 3300) and c (slot 7365), and the second has a (slot 15495). */
-const cluster = { manual: true, shards: 2, coordinator: true } as const;
+const cluster = { manual: true, shards: 2 } as const;
 
 function moveC(node: FakeNode): void {
   node.map = withMovedSlots(node.map, [{ from: 7_000, to: 7_999, group: groupId(2), epoch: 2 }]);

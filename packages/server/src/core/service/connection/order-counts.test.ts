@@ -11,8 +11,7 @@ function countsAfter(
   commands: readonly string[],
   shards = 3,
 ): NodeApi["pathCounts"] {
-  const { node, another } = world({ manual: true, shards, coordinator: true });
-  node.logsReads = true;
+  const { node, another } = world({ manual: true, shards });
   const client = another(kind === "cluster");
   if (kind === "proxied") client.ask("SHERD.VIA", "0123456789");
   client.ask("SHERD.OPTION", "ordered-pipelines", order);

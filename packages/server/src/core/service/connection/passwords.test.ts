@@ -12,7 +12,7 @@ const wordsOf = (line: string): string[] =>
 
 /** Sends the commands, and returns everything that the node shows afterwards. */
 function shownAfter(...commands: string[][]): string {
-  const { node, client, another } = world({ coordinator: true });
+  const { node, client, another } = world();
   const [admin, monitor] = [another(), another()];
   admin.ask("ACL", "SETUSER", "app", "on", ">right", "~*", "+@all");
   for (const name of ["execution-slower-than", "request-larger-than", "reply-larger-than"])

@@ -18,8 +18,7 @@ import { infoOf, type World, world } from "./testing/world.ts";
 
 /** Each of the keys a, b and c is in another shard. */
 function cluster(): World {
-  const it = world({ manual: true, shards: 3, coordinator: true });
-  it.node.logsReads = true;
+  const it = world({ manual: true, shards: 3 });
   return it;
 }
 
@@ -82,16 +81,12 @@ test("a write in the client's session waits for logged reads", () => {
   expect(paths(node)).toEqual(["set", "logged get"]);
 });
 
-test("no request changes its path below level 4, or after a large reply", () => {
+test("no request changes its path after a large reply", () => {
   const { node, client } = cluster();
-  node.logsReads = false;
-  client.pipeline(["MSETNX", "a", "x".repeat(200_000), "b", "1"], ["SET", "c", "1"], ["GET", "c"], ["GET", "a"]);
-  expect(paths(node)).toEqual(["msetnx coordinated"]);
+  client.pipeline(["SET", "a", "x".repeat(200_000)]);
   step(node);
-  expect(paths(node)).toEqual(["set"]);
+  client.pipeline(["GET", "a"]);
   step(node);
-  step(node);
-  node.logsReads = true;
   client.pipeline(["SET", "c", "1"], ["GET", "c"]);
   expect(paths(node)).toEqual(["set"]);
 });
@@ -205,22 +200,6 @@ test("pipelined MGETs of large values are repeated, instead of filling the node'
   expect(node.admission.replies.bytes).toBe(0);
 });
 
-test.each([
-  ["a union", [["SUNIONSTORE", "c", "{c}1", "{c}2"]]],
-  ["a transaction with SORT", [["MULTI"], ["SORT", "c", "STORE", "c"], ["EXEC"]]],
-  ["an edit that searches a JSON document", [["JSON.NUMINCRBY", "c", "$..n", "1"]]],
-  ["JSON.SET of all members", [["JSON.SET", "c", "$.*", "1"]]],
-  ["a transaction with a large pop", [["MULTI"], ["LPOP", "c", "5000"], ["EXEC"]]],
-])("%s may be long, so below level 9 it waits and runs on its shard", (_, commands) => {
-  const { node, client } = cluster();
-  const rules = node.rulesOf();
-  node.rulesOf = () => ({ ...rules, boundsJoinedWrites: false });
-  client.pipeline(["MSETNX", "a", "1", "b", "1"], ...commands);
-  expect(paths(node)).toEqual(["msetnx coordinated"]);
-  step(node);
-  expect(paths(node)).toEqual([expect.not.stringContaining("coordinated")]);
-});
-
 test("a new script may exceed the coordinator's limits, so it waits and runs on its shard", () => {
   const { node, client } = cluster();
   client.pipeline(["MSETNX", "a", "1", "b", "1"], ["EVAL", "return 1", "1", "c"]);
@@ -284,14 +263,6 @@ test("an escalated logged read runs although a full disk has rejected the write 
   expect(client.take()).toEqual(["OK", "1", "-MISCONF full"]);
 });
 
-test("a read other than a lookup is logged only from level 9 on", () => {
-  const { node, client } = cluster();
-  const rules = node.rulesOf();
-  node.rulesOf = () => ({ ...rules, logsAnyRead: false });
-  client.pipeline(["SET", "a", "1"], ["GET", "a"], ["GETRANGE", "a", "0", "1"]);
-  expect(paths(node)).toEqual(["set", "logged get"]);
-});
-
 test("a read beyond the limits is repeated on its shard, and its command stays out of the log for a while", () => {
   const { node, client } = cluster();
   const [set, read] = [
@@ -342,13 +313,8 @@ test("a logged transaction is a read to CLIENT PAUSE WRITE and in its errors", (
   expect(client.take().at(-1)).toMatch(/^-CLUSTERDOWN/);
 });
 
-test("a read-only transaction is not logged among reads, or below level 9", () => {
+test("a read-only transaction is not logged among reads", () => {
   const { node, client } = cluster();
   client.pipeline(["GET", "a"], ...READ_TRANSACTION);
   expect(paths(node)).toEqual(["get", "exec"]);
-  step(node);
-  const rules = node.rulesOf();
-  node.rulesOf = () => ({ ...rules, logsAnyRead: false });
-  client.pipeline(["SET", "a", "1"], ...READ_TRANSACTION);
-  expect(paths(node)).toEqual(["set"]);
 });

@@ -21,10 +21,7 @@ const MANY_SHARDS = 12;
 /** A search never joins others, so sending the requests around it to the coordinator would save no wait. */
 const isSearch = ({ spec }: InFlightRequest): boolean => spec.family === "search";
 
-type NodeView = Pick<
-  NodeApi,
-  "map" | "rulesOf" | "leaderOf" | "isUp" | "largeRequests" | "isCoordinatorSaturated" | "pathCounts"
->;
+type NodeView = Pick<NodeApi, "map" | "leaderOf" | "isUp" | "largeRequests" | "isCoordinatorSaturated" | "pathCounts">;
 
 /**
  * Lets a connection's request take the path of earlier ones, so that it need not wait for them (docs/inside/reads.md):
@@ -164,44 +161,35 @@ export class PathChooser {
 
   #mayJoin(request: InFlightRequest): boolean {
     if (request.redirect || this.#order.hasUnorderedWrites) return false;
+    if (request.isWrite ? request.isUnorderedWrite : !this.#isCheapRead(request)) return false;
     const node = this.#node;
-    const coordinator = coordinatorOf(node.map);
-    if (coordinator === undefined || !node.rulesOf(coordinator).logsReads) return false;
-    if (request.isWrite ? request.isUnorderedWrite : !this.#isCheapRead(request, node.rulesOf(coordinator)))
-      return false;
     // A request whose shard is available must not fail because the coordinator is not.
-    const leader = node.leaderOf(coordinator)?.node;
-    return leader !== undefined && node.isUp(leader) && this.#isLikelyShort(request, node.rulesOf(coordinator));
+    const coordinator = coordinatorOf(node.map);
+    const leader = coordinator === undefined ? undefined : node.leaderOf(coordinator)?.node;
+    return leader !== undefined && node.isUp(leader) && this.#isLikelyShort(request);
   }
 
   /**
-   * The coordinator has lower limits than a shard, and a long request there holds up all cross-shard requests. A read
-   * cannot be long, because it has the limits of a logged read there. From level 9 on, that also holds for a write.
+   * The coordinator has lower limits than a shard, and a long request there holds up all cross-shard requests. A request
+   * that joins others has the limits of a logged read there, so only a write that has exceeded them before is doubtful.
    */
-  #isLikelyShort(request: InFlightRequest, rules: Rules): boolean {
+  #isLikelyShort(request: InFlightRequest): boolean {
     const { spec, args, scriptId, isWrite } = request;
     if (scriptId !== NOT_A_SCRIPT && !this.#scripts.isFrequent(scriptId)) return false;
     if (isLargeRequest(args, this.#node.largeRequests)) return false;
-    return !isWrite || (rules.boundsJoinedWrites && !this.#order.wasOverLimits(request)) || !mayBeLong(spec, args);
+    return !isWrite || !this.#order.wasOverLimits(request) || !mayBeLong(spec, args);
   }
 
   #mayLog(request: InFlightRequest): boolean {
     if (this.#order.hasUnorderedWrites) return false;
     // A logged read would see the expired keys that a standby keeps for its follower's writes.
-    if (this.#node.map.standby !== undefined) return false;
-    // A shard may escalate a logged read, so there must be a coordinator.
-    const coordinator = coordinatorOf(this.#node.map);
-    if (coordinator === undefined) return false;
-    return this.#isCheapRead(
-      request,
-      this.#node.rulesOf(request.group === TO_COORDINATOR ? coordinator : request.group),
-    );
+    return this.#node.map.standby === undefined && this.#isCheapRead(request);
   }
 
   /** A read after READONLY is meant for the local replica. */
-  #isCheapRead(request: InFlightRequest, rules: Rules): boolean {
+  #isCheapRead(request: InFlightRequest): boolean {
     const { spec, args, allowStale } = request;
-    if (allowStale || request.isProxyRound || !rules.logsReads || !this.#order.expectsCheapRead(request)) return false;
-    return spec.duration === "lookup" || (rules.logsAnyRead && mayBeLogged(spec, args));
+    if (allowStale || request.isProxyRound || !this.#order.expectsCheapRead(request)) return false;
+    return spec.duration === "lookup" || mayBeLogged(spec, args);
   }
 }

@@ -26,8 +26,7 @@ function run({ node, client }: World, commands: string[][], times: number): { ro
 }
 
 function afterStalls(): World {
-  const it = world({ manual: true, shards: 12, coordinator: true });
-  it.node.logsReads = true;
+  const it = world({ manual: true, shards: 12 });
   expect(run(it, MIXED, 1)).toEqual({ roundTrips: 4, logged: 0 });
   expect(run(it, MIXED, 100)).toEqual({ roundTrips: 1, logged: 3 });
   return it;
@@ -38,8 +37,7 @@ test("a pipeline of reads and writes stops stalling once per shard", () => {
 });
 
 test("with few shards, the reads stay off the log", () => {
-  const it = world({ manual: true, shards: 3, coordinator: true });
-  it.node.logsReads = true;
+  const it = world({ manual: true, shards: 3 });
   expect(run(it, MIXED, 100)).toEqual({ roundTrips: 4, logged: 0 });
 });
 

@@ -19,7 +19,7 @@ import type { FakeNode } from "./testing/fake-node.ts";
 import { type World, world } from "./testing/world.ts";
 
 /** Each of the keys a, b and c is in another shard. */
-const cluster = { manual: true, shards: 3, coordinator: true } as const;
+const cluster = { manual: true, shards: 3 } as const;
 const NO_LEADER = errorReply("CLUSTERDOWN", "The shard has no leader");
 const READ = "return redis.call('GET', KEYS[1])";
 
@@ -176,9 +176,8 @@ test("in any order of detours, failures and changes, every command gets one repl
     );
   const pipelines = fc.array(fc.constantFrom(...commandsOn("a"), ...commandsOn("b")), { maxLength: 14, size: "max" });
   const steps = fc.array(fc.noBias(fc.tuple(fc.nat(29), fc.nat(), fc.boolean())), { maxLength: 50, size: "max" });
-  const property = fc.property(pipelines, steps, fc.boolean(), (pipeline, choices, logsReads) => {
+  const property = fc.property(pipelines, steps, (pipeline, choices) => {
     const { node, connections, client, admin } = asAlice();
-    node.logsReads = logsReads;
     const changes = [
       () => client.close(),
       () => admin.ask("ACL", "SETUSER", "alice", "resetkeys", "~a"),

@@ -144,12 +144,3 @@ test.each([[[]], [["+@all", "~k"]]])("KEYS may hold data that is too long for a 
   client.ask("EVAL", "return #KEYS[1]", "1", DATA);
   expect(client.ask("EXEC")).toEqual([16_385]);
 });
-
-test("level 6 refuses long entries of KEYS", () => {
-  const node = new FakeNode({ shards: 1 });
-  node.requestLimits = requestLimitsAt(LEVEL_6);
-  const client = new FakeClient(new Connections(node, testServerInfo));
-  expect(client.ask("EVAL", "return 1", "1", DATA)).toBe(`-${TOO_LONG}`);
-  client.ask("MULTI");
-  expect(client.ask("EVAL", "return 1", "1", DATA)).toBe(`-${TOO_LONG}`);
-});

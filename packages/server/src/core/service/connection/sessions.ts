@@ -151,8 +151,7 @@ export class SessionCommands {
   /** The key only selects the shard. A client takes it from its first write, which may be a script with data in KEYS. */
   #slotOfKey(spec: CommandSpec, args: readonly Uint8Array[]): Slot | Reply {
     const { requestLimits: limits } = this.#shared.node;
-    const keyBytesMax = limits.rules.allowsDataInScriptKeys ? limits.argumentBytesMax : limits.keyBytesMax;
-    return validateCommand(spec, args, undefined, LEVEL_NEWEST, { ...limits, keyBytesMax });
+    return validateCommand(spec, args, undefined, LEVEL_NEWEST, { ...limits, keyBytesMax: limits.argumentBytesMax });
   }
 
   /** A session takes room in its shard, so a user who may only read gets none. */

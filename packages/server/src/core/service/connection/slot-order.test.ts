@@ -5,8 +5,7 @@ import { world } from "./testing/world.ts";
 
 /** The keys a, b and c are in three shards. d is in the shard of a, and f in that of b, but in other slots. */
 function cluster(mode = "slot") {
-  const { node, client, another } = world({ manual: true, shards: 3, coordinator: true });
-  node.logsReads = true;
+  const { node, client, another } = world({ manual: true, shards: 3 });
   const admin = another();
   admin.ask("CONFIG", "SET", "ordered-pipelines", mode, "atomic-multi-key-commands", "yes");
   return {

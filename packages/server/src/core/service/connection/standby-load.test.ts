@@ -7,7 +7,7 @@ test.each([
   ["DBSIZE", "LOADING"],
   ["INCR a", "INDETERMINATE"],
 ])("%s gets %s if a whole load passes while it is in flight", (command, error) => {
-  const { node, client, another } = world({ manual: true, shards: 3, coordinator: true });
+  const { node, client, another } = world({ manual: true, shards: 3 });
   client.send(...command.split(" "));
   node.iterate();
   node.loadGuard.learn(10);

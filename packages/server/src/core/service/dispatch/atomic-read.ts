@@ -95,8 +95,7 @@ export class AtomicRead implements OrderedRead {
     this.#order.memory.begin(this);
     const node = this.#node;
     // A local leader needs no quorum. A local follower is not asked, because it often lags, which would cost an attempt.
-    const isLocal = (group: GroupId): boolean =>
-      this.#attempts === 1 && node.leaderOf(group)?.node === node.id && node.rulesOf(group).logsReads;
+    const isLocal = (group: GroupId): boolean => this.#attempts === 1 && node.leaderOf(group)?.node === node.id;
     this.#observe(this.#hasValues ? observing.values : observing.exists, isLocal, (first) => {
       if (!this.#order.isFirst(this)) this.#reservation?.releasePermit();
       this.#order.whenFirst(this, () => this.#beginSecondRound(first));

@@ -6,8 +6,8 @@ import { FakeNode } from "../connection/testing/fake-node.ts";
 import { CoordinatorRoute, Dispatcher, USE_HANDLER, WRITES_SLOWED } from "./dispatcher.ts";
 
 /** With two shards, `bar` is in the first, and `foo` (slot 12182) and `a` are in the second. */
-function setUp(coordinator = false) {
-  const node = new FakeNode({ shards: 2, manual: true, coordinator });
+function setUp() {
+  const node = new FakeNode({ shards: 2, manual: true });
   const dispatcher = new Dispatcher(
     node,
     () => 0,
@@ -34,8 +34,6 @@ test.each([
   ["SET foo 1", "shard", "shard", "shard"],
   ["SET foo", "ERR", "ERR", "ERR"],
   ["MGET foo a", "shard", "CROSSSLOT", "shard"],
-  ["MGET foo bar", USE_HANDLER, "CROSSSLOT", "CROSSSLOT"],
-  ["RENAME foo bar", "CROSSSLOT", "CROSSSLOT", "CROSSSLOT"],
   ["BLPOP foo 1", USE_HANDLER, USE_HANDLER, "shard"],
 ])("%s is routed to %s", (line, forwarding, cluster, oneShard) => {
   const { dispatcher } = setUp();
@@ -54,10 +52,10 @@ test.each([
   ["BLPOP foo bar 1", USE_HANDLER, USE_HANDLER, "coordinator"],
   ["XREAD STREAMS foo bar 0 0", "coordinator", "coordinator", "coordinator"],
   [`SUNION foo bar ${"k".repeat(20_000)}`, "ERR", "ERR", "ERR"],
-])("with a coordinator, command %# has its routes", (line, divided, atomic, unsplit) => {
-  const { dispatcher } = setUp(true);
+])("command %# has its routes", (line, divided, atomic, unsplit) => {
+  const { dispatcher } = setUp();
   const [spec, args] = parse(line);
-  expect(kindOf(dispatcher.route(spec, args, RESP_PORT, true))).toBe(divided);
+  expect(kindOf(dispatcher.route(spec, args, { ...RESP_PORT, atomicMultiKeyCommands: false }, true))).toBe(divided);
   expect(kindOf(dispatcher.route(spec, args, { ...RESP_PORT, atomicMultiKeyCommands: true }, true))).toBe(atomic);
   expect(kindOf(dispatcher.routeUnsplit(spec, args, 0, RESP_PORT))).toBe(unsplit);
   expect(kindOf(dispatcher.route(spec, args, { redirect: true, allowStale: false }, true))).toBe("CROSSSLOT");

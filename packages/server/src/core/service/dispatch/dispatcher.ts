@@ -32,7 +32,6 @@ import {
   isAtomicFor,
   type KeyspaceClient,
   keyspaceHandlers,
-  mayCoordinate,
 } from "../keyspace/index.ts";
 import { isAtomicRead, scatterGatherHandlers } from "./scatter-gather.ts";
 import { NOT_A_SCRIPT, ScriptRoutes } from "./scripts/index.ts";
@@ -130,11 +129,6 @@ export class Dispatcher {
     return redirect ? undefined : this.#shardOf;
   }
 
-  /** Whether the client's commands may use the keys of several shards. */
-  mayCoordinate(client: Pick<KeyspaceClient, "redirect">): boolean {
-    return mayCoordinate(client, this.#node);
-  }
-
   /**
    * Validates a command on keys, and returns one of these:
    * - the slot to send it to, if one shard has all its keys. The slot carries the database number in its upper bits.
@@ -161,7 +155,7 @@ export class Dispatcher {
     // split even then, because that is faster. To make the read atomic, the shards confirm in a second round that its
     // keys have not changed (`atomic-read.ts`).
     if (isDivisible(spec) && !(isWrite(spec) && isAtomicFor(client, this.#node))) return USE_HANDLER;
-    const route = this.#routeToCoordinator(spec, args, database, client, slotOrError);
+    const route = this.#routeToCoordinator(spec, args, database);
     return route instanceof CoordinatorRoute && mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : route;
   }
 
@@ -182,22 +176,12 @@ export class Dispatcher {
     client: Pick<KeyspaceClient, "redirect">,
   ): Slot | CoordinatorRoute | Reply {
     const slotOrError = this.#validate(spec, args, database, this.shardLookupFor(client));
-    if (typeof slotOrError === "number" || !isCrossSlotError(slotOrError)) return slotOrError;
-    return this.#routeToCoordinator(spec, args, database, client, slotOrError);
+    if (typeof slotOrError === "number" || client.redirect || !isCrossSlotError(slotOrError)) return slotOrError;
+    return this.#routeToCoordinator(spec, args, database);
   }
 
-  /**
-   * Routes a command whose keys are in several shards. If the client may not use the coordinator, the command keeps its
-   * CROSSSLOT error. Otherwise it is validated again, as if all keys were in one shard.
-   */
-  #routeToCoordinator(
-    spec: CommandSpec,
-    args: readonly Uint8Array[],
-    database: number,
-    client: Pick<KeyspaceClient, "redirect">,
-    crossSlotError: Reply,
-  ): CoordinatorRoute | Reply {
-    if (!this.mayCoordinate(client)) return crossSlotError;
+  /** Routes a command whose keys are in several shards. It is validated again, as if all keys were in one shard. */
+  #routeToCoordinator(spec: CommandSpec, args: readonly Uint8Array[], database: number): CoordinatorRoute | Reply {
     const slotOrError = this.#validate(spec, args, database, ONE_SHARD);
     return typeof slotOrError === "number" ? new CoordinatorRoute(slotOrError) : slotOrError;
   }
@@ -213,7 +197,6 @@ export class Dispatcher {
       if (typeof slotOrError !== "number") return slotOrError;
       // Later steps call these pure functions where an exception would end the node, so they are tried here first.
       spec.blocks?.(args);
-      spec.levelWith?.(args);
       spec.cost.growth?.(args);
       return database === 0 ? slotOrError : withDatabaseNumber(database, slotOrError);
     } catch (error) {
@@ -223,8 +206,7 @@ export class Dispatcher {
 
   /** Whether a script may use keys outside the shard that it is sent to, judging by the script's recent runs. */
   mayLeaveShard(scriptId: number): boolean {
-    const { map } = this.#node;
-    return map.shards.length > 1 && coordinatorOf(map) !== undefined && !this.scripts.staysInShard(scriptId);
+    return this.#node.map.shards.length > 1 && !this.scripts.staysInShard(scriptId);
   }
 
   /** Returns the shards whose keys the coordinator may access for a request. */

@@ -53,7 +53,6 @@ test.each(["no", "slot", "yes"])("with ordered-pipelines %s, searches overlap an
   const run = indexedWorld(0, { manual: true });
   const { client, node } = run;
   expect(ask(client, `CONFIG SET ordered-pipelines ${mode}`)).toBe("OK");
-  node.logsReads = true;
   node.coordinated.clear();
   const count = words("FT.SEARCH i * LIMIT 0 0");
   client.pipeline(count, count);
@@ -87,10 +86,6 @@ test("the commands are refused where they cannot run, each with its reason", () 
     "-Unknown Index name",
     "-Unknown index name",
   ]);
-  node.requestLimits = requestLimitsAt(7);
-  node.executed.length = 0;
-  for (const line of lines) expect(ask(client, line)).toMatch(/SHERD_LEVEL_NOT_YET/);
-  expect(node.executed).toEqual([]);
 });
 
 test("a read-only cluster is searched by all, and changed only by a standby's writer", () => {

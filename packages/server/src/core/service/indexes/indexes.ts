@@ -44,8 +44,6 @@ import { tagValuesPlan } from "./tag-values.ts";
 type Args = readonly Uint8Array[];
 type Done = (reply: Reply) => void;
 
-const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "Search needs format level 8.").message);
-const NO_SCORE_FIELD_YET = err(new SherdError("SHERD_LEVEL_NOT_YET", "SCORE_FIELD needs format level 9.").message);
 /** The first sentence is that of Redis. */
 const OTHER_DATABASE = searchError("Cannot create index on db != 0. The FT commands work only in database 0");
 
@@ -88,9 +86,8 @@ export class Indexes {
     });
   }
 
-  /** Returns an error if no FT command can run now, or in this database. The caller must check this first. */
+  /** Returns an error if no FT command can run in this database. The caller must check this first. */
   refusal(database: number): ErrorReply | undefined {
-    if (!this.#node.requestLimits.rules.hasSearch) return NOT_UPGRADED;
     return database === 0 ? undefined : OTHER_DATABASE;
   }
 
@@ -168,8 +165,6 @@ export class Indexes {
   createCommand(args: Args, caller: Pick<IndexCaller, "checkPrefixes">): ShardCommand | ErrorReply {
     const index = this.#parse(parseDefinition, args, "ft.create");
     if ("type" in index) return index;
-    if (index.schema.scoreField !== undefined && !this.#node.requestLimits.rules.hasScoreFields)
-      return NO_SCORE_FIELD_YET;
     return caller.checkPrefixes(index.schema.prefixes, false) ?? { spec: indexCatalog.create, args: index.args };
   }
 

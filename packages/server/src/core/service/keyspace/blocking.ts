@@ -353,11 +353,9 @@ export class BlockedClients {
 
   /**
    * Returns the id by which a poll can be cancelled. Ids count up from a random start, so two nodes rarely use the same
-   * one. If they do, a poll is merely repeated. Leaders of older releases reject polls with ids, so ids are used only
-   * once the cluster has a coordinator, which means that all nodes have been upgraded.
+   * one. If they do, a poll is merely repeated.
    */
   nextPollId(): number {
-    if (coordinatorOf(this.node.map) === undefined) return NO_POLL_ID;
     if (this.#lastPollId === NO_POLL_ID) {
       const bytes = this.#randomBytes(6);
       this.#lastPollId = u32At(bytes, 0) + u16At(bytes, 4) * 2 ** 32;
@@ -366,12 +364,9 @@ export class BlockedClients {
     return this.#lastPollId;
   }
 
-  /**
-   * A busy worker will probably find another element, so a probe would only delay it. All nodes can answer a probe
-   * once the cluster has a coordinator.
-   */
+  /** A busy worker will probably find another element, so a probe would only delay it. */
   shouldProbe(client: KeyspaceClient): boolean {
-    return !this.#busy.has(client) && coordinatorOf(this.node.map) !== undefined;
+    return !this.#busy.has(client);
   }
 
   recordPop(client: KeyspaceClient, { type }: Reply): void {

@@ -17,7 +17,7 @@ import {
 import { CLEAR_KEYS, SWAP } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { combinedError } from "./combined-error.ts";
-import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
+import { recordCoordinatedWrite } from "./coordination.ts";
 import { slotsToClear } from "./listing.ts";
 import type { ShardOperations } from "./shard-operations.ts";
 import { type KeyspaceClient, NO_MAP, oneSlotPerShard, slotsInScope } from "./shards.ts";
@@ -56,8 +56,8 @@ const indexesNotDropped = ({ kind, text }: ErrorReply): Reply =>
 
 /**
  * Handles FLUSHALL if `allDatabases` is true, and FLUSHDB otherwise. The coordinator clears all shards atomically. On
- * the cluster port, or if the cluster has no coordinator yet, each shard is cleared separately. Indexes are then
- * dropped afterwards, so that a restore to just before the flush has them.
+ * the cluster port, each shard is cleared separately. Indexes are then dropped afterwards, so that a restore to just
+ * before the flush has them.
  */
 export function clearKeys(
   args: readonly Uint8Array[],
@@ -68,9 +68,8 @@ export function clearKeys(
 ): Reply | AsyncReply {
   const error = checkFlushMode(args);
   if (error !== undefined) return error;
-  if (mayCoordinate(client, node))
-    return coordinate(wholeKeyspace[allDatabases ? "flushall" : "flushdb"], [], client, node);
   if (node.map.shards.length === 0) return NO_MAP;
+  if (!client.redirect) return coordinate(wholeKeyspace[allDatabases ? "flushall" : "flushdb"], [], client, node);
   if (node.map.reshard !== undefined) return SLOTS_ARE_MOVING;
   const asyncReply = new AsyncReply();
   // This node also clears the shards that it has recently led, and those without a leader. The node that becomes
@@ -95,21 +94,10 @@ const NOT_ON_CLUSTER_PORT = err(
 );
 
 /** Handles SWAPDB. No row moves: each shard only changes its mapping from database numbers to stored databases. */
-export function swapDatabases(
-  args: readonly Uint8Array[],
-  client: KeyspaceClient,
-  node: NodeApi,
-  operations: ShardOperations,
-): Reply | AsyncReply {
+export function swapDatabases(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
   if (client.redirect) return NOT_ON_CLUSTER_PORT;
   const pair = databasesToSwap(args);
   if ("type" in pair) return pair;
   if (pair[0] === pair[1]) return OK;
-  if (mayCoordinate(client, node)) return coordinate(wholeKeyspace.swapdb, args, client, node);
-  const asyncReply = new AsyncReply();
-  operations.send(client, SWAP, [Uint8Array.from(pair)], oneSlotPerShard(slotsInScope(client, node)), (replies) => {
-    const advice = "Sending the command again would undo the swap on those shards.";
-    asyncReply.complete(combinedError(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);
-  });
-  return asyncReply;
+  return coordinate(wholeKeyspace.swapdb, args, client, node);
 }

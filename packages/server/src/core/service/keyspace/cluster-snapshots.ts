@@ -59,7 +59,6 @@ import { sendToShard } from "./shards.ts";
 const NO_SLOT = slot(0);
 const TOKEN_BYTES = 16;
 
-const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "A cluster snapshot needs format level 3.").message);
 const BAD_ID = err("the ID of the snapshot is not one that SHERD.SNAPSHOT OPEN returns");
 const BAD_PAGES = err(`the names must be those of 1 to ${SNAPSHOT_PAGES_MAX} pages, in ascending order`);
 const NO_SHARD = errorReply(SNAPSHOT_LOST, "The cluster has no such shard");
@@ -103,7 +102,6 @@ function sendToAll(
 
 /** The reply of OPEN has the definitions, so that a user who may take a snapshot needs no permission for FT commands. */
 function readIndexes(node: NodeApi, done: (reply: Reply) => void): void {
-  if (!node.requestLimits.rules.hasSearch) return done(array([]));
   sendToShard({ redirect: false, allowStale: false }, node, indexCatalog.describe, NO_SLOT, [], done);
 }
 
@@ -111,8 +109,7 @@ function readIndexes(node: NodeApi, done: (reply: Reply) => void): void {
  * Opening a cluster snapshot flushes each shard's memtable, and writes wait meanwhile. The leaders flush once
  * beforehand, so that little is left for that second flush.
  */
-function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
-  if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
+function open(node: NodeApi, randomBytes: RandomBytes): AsyncReply {
   const asyncReply = new AsyncReply();
   const openWith = (indexes: Reply): void => {
     if (indexes.type !== "array") return asyncReply.complete(indexes);
@@ -160,7 +157,6 @@ function addressesOf(node: NodeApi, group: GroupId): Reply {
 function changeLease(node: NodeApi, action: number, args: Args): Reply | AsyncReply {
   const id = idOf(args[0]);
   if (id === undefined) return BAD_ID;
-  if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
   const asyncReply = new AsyncReply();
   const message = { spec: CLUSTER_SNAPSHOT_STEP, args: [SNAPSHOT_STEP_CODEC.encode({ action, id })] };
   sendToAll(node, shardsWithRows(node), message, (reply) => asyncReply.complete(reply));
@@ -172,7 +168,6 @@ function read(node: NodeApi, args: Args, selection: RowSelection): Reply | Async
   const [id, group, database] = [idOf(args[0]), numberOf(args[1], 2 ** 32), numberOf(args[2], DATABASES)];
   if (id === undefined) return BAD_ID;
   if (group === undefined || database === undefined) return NOT_AN_INTEGER;
-  if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
   const shard = shardsWithRows(node).find((one) => one.group === group)?.group;
   if (shard === undefined) return NO_SHARD;
   const asyncReply = new AsyncReply();

@@ -3,13 +3,9 @@ import type { NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf, coordinatorOf } from "../../replication/cluster/index.ts";
 import type { KeyScope, KeyspaceClient } from "./shards.ts";
 
-/** Whether the client's commands may use the keys of several shards. */
-export const mayCoordinate = ({ redirect }: KeyScope, { map }: Pick<NodeApi, "map">): boolean =>
-  !redirect && coordinatorOf(map) !== undefined;
-
 /** Whether the client's MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic across shards, or only in each shard. */
 export const isAtomicFor = ({ atomicMultiKeyCommands }: KeyspaceClient, { map }: Pick<NodeApi, "map">): boolean =>
-  coordinatorOf(map) !== undefined && (atomicMultiKeyCommands ?? clusterSettingsOf(map).atomicMultiKeyCommands);
+  atomicMultiKeyCommands ?? clusterSettingsOf(map).atomicMultiKeyCommands;
 
 /**
  * Records, for WAIT, a write that the coordinator runs on these shards. The coordinator's own Raft group counts too,

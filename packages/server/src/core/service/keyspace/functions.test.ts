@@ -5,24 +5,15 @@ import { world } from "../connection/testing/world.ts";
 const CODE =
   "#!lua name=l\nserver.register_function('get', function(keys, args) return server.call('get', args[1]) end)";
 
-test("without a coordinator there are no libraries, and none can be loaded", () => {
-  const { client, node } = world();
-  expect(client.ask("FUNCTION", "FLUSH")).toBe("OK");
-  expect(client.ask("FUNCTION", "LIST", "WITHCODE")).toEqual([]);
-  expect(client.ask("FUNCTION", "DELETE", "a")).toBe("-ERR Library not found");
-  expect(client.ask("FUNCTION", "LOAD", CODE)).toMatch(/^-ERR functions cannot be loaded while .* older version/);
-  expect(node.executed).toEqual([]);
-});
-
 test("only on the cluster port does a repeated change succeed", () => {
-  const { client, another } = world({ coordinator: true });
+  const { client, another } = world();
   expect(client.ask("FUNCTION", "LOAD", CODE)).toBe("l");
   expect(client.ask("FUNCTION", "LOAD", CODE)).toBe("-ERR Library 'l' already exists");
   expect(another(true).ask("FUNCTION", "LOAD", CODE)).toBe("l");
 });
 
 test("a transaction that loads a library can call it, and runs on the coordinator", () => {
-  const { client, node } = world({ coordinator: true });
+  const { client, node } = world();
   const commands = [
     ["MULTI"],
     ["FUNCTION", "LOAD", CODE],
@@ -36,7 +27,7 @@ test("a transaction that loads a library can call it, and runs on the coordinato
 });
 
 test("a function has the permissions of its caller", () => {
-  const { client, another } = world({ coordinator: true });
+  const { client, another } = world();
   client.ask("FUNCTION", "LOAD", CODE);
   client.ask("MSET", "own", "1", "secret", "2");
   expect(client.ask("ACL", "SETUSER", "u", "on", ">password", "~own", "+@all")).toBe("OK");
@@ -55,7 +46,7 @@ test("SCRIPT SHOW returns the text from any shard that has it", () => {
 });
 
 test("CLIENT PAUSE WRITE holds a change of functions, but not a read", () => {
-  const { client, another, node } = world({ coordinator: true });
+  const { client, another, node } = world();
   const operator = another();
   operator.ask("CLIENT", "PAUSE", "100000", "WRITE");
   expect(client.ask("FUNCTION", "LIST")).toEqual([]);

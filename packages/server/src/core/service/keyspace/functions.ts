@@ -17,24 +17,9 @@ import {
   repetitionArgument,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
+import { recordCoordinatedWrite } from "./coordination.ts";
 import { ALL_SHARDS, NOT_BUSY } from "./scripts.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
-
-const NEEDS_UPGRADE = err(
-  "functions cannot be loaded while a new cluster is starting, or while the cluster works with the formats of an older version. Wait until it is ready, or upgrade all nodes and finish the upgrade.",
-);
-
-/** Until the cluster has a coordinator, it has no libraries either. */
-const WITHOUT_COORDINATOR: ReadonlyMap<CommandSpec, Reply> = new Map([
-  [functions.load, NEEDS_UPGRADE],
-  [functions.restore, NEEDS_UPGRADE],
-  [functions.delete, LIBRARY_NOT_FOUND],
-  [functions.flush, OK],
-  [functions.list, array([])],
-  [functions.stats, functionStats(Libraries.NONE)],
-  [functions.dump, functionDump(Libraries.NONE)],
-]);
 
 /**
  * Converts a client's arguments into those of the internal command. With `mayRepeat`, a write succeeds even if it has
@@ -59,7 +44,6 @@ const handlerOf =
     } catch (error) {
       return node.exceptions.contain(error, "arguments", spec.name);
     }
-    if (!mayCoordinate(ALL_SHARDS, node)) return WITHOUT_COORDINATOR.get(spec) as Reply;
     const asyncReply = new AsyncReply();
     const complete = (reply: Reply): void => asyncReply.complete(reply);
     if (isWrite(spec)) {

@@ -194,7 +194,7 @@ export function keyspaceHandlers(
     ...scriptHandlers(node),
     ...slotStatsHandlers(node),
     ...suspensionHandlers(node),
-    swapdb: (args, client) => swapDatabases(args, client, node, operations),
+    swapdb: (args, client) => swapDatabases(args, client, node),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };
 }

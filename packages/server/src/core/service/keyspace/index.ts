@@ -19,7 +19,7 @@
 export { BlockedClients } from "./blocking.ts";
 export { clusterSnapshotHandlers } from "./cluster-snapshots.ts";
 export { combinedError } from "./combined-error.ts";
-export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
+export { isAtomicFor, recordCoordinatedWrite } from "./coordination.ts";
 export { executeOrCoordinate } from "./execute.ts";
 export { functionArguments } from "./functions.ts";
 export { keyspaceHandlers } from "./handlers.ts";

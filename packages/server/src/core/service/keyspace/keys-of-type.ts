@@ -17,26 +17,18 @@ type Keys = readonly Uint8Array[];
 type Done = (keys: Keys | ErrorReply) => void;
 
 /**
- * Filters keys by the type of their values. The keys must belong to one shard and be sorted by slot. `done` may be
- * called synchronously.
+ * Filters keys by the type of their values. The keys must belong to one shard. `done` may be called synchronously.
  */
 export function keysOfType(client: KeyspaceClient, node: NodeApi, keys: Keys, type: string, done: Done): void {
   const [first] = keys;
   if (first === undefined) return done(keys);
   const slot = slotOfKey(first);
-  const others = keys.findIndex((key) => slotOfKey(key) !== slot);
   const asked = new TransactionEncoder();
   for (const key of keys) asked.add(TYPE.opcode, [key]);
-  const at = others < 0 ? slot : withMultiSlotFlag(slot);
-  sendToShard(client, node, transactions.read, at, [asked.finish([])], (reply) => {
-    if (reply.type !== "error") return done(ofType(keys, reply, type));
-    if (others < 0 || reply.kind !== "ERR") return done(reply);
-    // During an upgrade the leader may run an older release, which accepts the keys of only one slot per request.
-    keysOfType(client, node, keys.slice(0, others), type, (found) => {
-      if ("type" in found) return done(found);
-      keysOfType(client, node, keys.slice(others), type, (more) => done("type" in more ? more : [...found, ...more]));
-    });
-  });
+  const at = keys.every((key) => slotOfKey(key) === slot) ? slot : withMultiSlotFlag(slot);
+  sendToShard(client, node, transactions.read, at, [asked.finish([])], (reply) =>
+    done(reply.type === "error" ? reply : ofType(keys, reply, type)),
+  );
 }
 
 function ofType(keys: Keys, reply: Reply, type: string): Keys {

@@ -2,6 +2,7 @@ import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
 import {
   ALL_SLOTS,
+  groupId,
   hasMultiSlotFlag,
   type Level,
   REQUEST_LIMITS,
@@ -19,6 +20,7 @@ import {
   KEY_SCAN,
   RANDOM_KEY,
   SLOT_STATS,
+  VIEW_REPLIES_CODEC,
   VIEW_REPLY_CODEC,
   VIEW_REQUEST_CODEC,
 } from "../../execution/state-machine/index.ts";
@@ -58,14 +60,6 @@ test("SCAN with TYPE gives the keys that hold such a value", () => {
   expect(client.ask("SCAN", "0", "TYPE", "hash")).toEqual(["0", ["a hash"]]);
   expect(client.ask("SCAN", "0", "TYPE", "STRING")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
   expect(client.ask("SCAN", "0", "TYPE", "stream")).toEqual(["0", []]);
-});
-
-test("SCAN with TYPE while a leader of an older version takes the keys of one slot at a time", () => {
-  const { node, client } = world();
-  for (const key of ["foo", "bar", "{bar}2"]) client.ask("SET", key, "1");
-  node.reply = ({ spec, slot }) =>
-    spec.name === "exec" && hasMultiSlotFlag(slot) ? errorReply("ERR", "another slot") : undefined;
-  expect(client.ask("SCAN", "0", "TYPE", "string")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
 });
 
 test("a cursor encodes the slot and the leader's position in it, and survives conversion to a double", () => {
@@ -142,9 +136,9 @@ test("KEYS and GETKEYSINSLOT return no key twice when a slot restarts", () => {
   expect(client.ask("CLUSTER", "GETKEYSINSLOT", String(slot), "9")).toEqual(["{t}1", "{t}2", "{t}3", "{t}4"]);
 });
 
-test("a partly successful FLUSHALL does not fail with a retryable error", () => {
+test("a partly successful FLUSHALL on the cluster port does not fail with a retryable error", () => {
   const answers = (first: Reply, second: Reply): Shown => {
-    const { node, client } = filled();
+    const { node, client } = inElection(undefined);
     node.reply = ({ spec, slot }) => (spec === CLEAR_KEYS ? (slot < 8192 ? first : second) : undefined);
     return client.ask("FLUSHALL");
   };
@@ -194,11 +188,12 @@ test("KEYS drops its keys and begins again if a view is lost, and gives up after
   const { node, client } = world();
   const first = { ...EMPTY_VIEW_REPLY, owned: [ALL_SLOTS], keys: [utf8Bytes("old")] };
   let losses = 1;
-  node.reply = ({ args }) => {
+  node.reply = ({ args, shard }) => {
     const isRead = VIEW_REQUEST_CODEC.decode(args[0]!).action === "read";
     if (losses === 0) return undefined;
     if (isRead) losses -= 1;
     const next = { slot: 1 as Slot, key: undefined };
+    if (shard === undefined) return bulk(VIEW_REPLIES_CODEC.encode(new Map([[groupId(1), { ...first, next }]])));
     return bulk(VIEW_REPLY_CODEC.encode(isRead ? { ...EMPTY_VIEW_REPLY, status: "lost" } : { ...first, next }));
   };
   expect(client.ask("KEYS", "*")).toEqual([]);
@@ -208,7 +203,7 @@ test("KEYS drops its keys and begins again if a view is lost, and gives up after
 });
 
 test.each(["DBSIZE", "KEYS *"])("%s asks the coordinator if a shard has locks, although nothing changes", (command) => {
-  const { node, client } = world({ ...two, coordinator: true });
+  const { node, client } = world(two);
   node.reply = (request) => {
     if (node.coordinated.has(request)) return NO_LEADER;
     const owned = node.map.shards.find(({ group }) => group === request.shard)!.slots;
@@ -218,8 +213,8 @@ test.each(["DBSIZE", "KEYS *"])("%s asks the coordinator if a shard has locks, a
   expect(client.ask(...command.split(" "))).toBe("-CLUSTERDOWN The shard has no leader");
 });
 
-test("commands on the whole keyspace cannot be queued after MULTI", () => {
-  const { client } = world();
+test("commands on the whole keyspace cannot be queued after MULTI on the cluster port", () => {
+  const { client } = filled(true);
   client.ask("MULTI");
   expect(client.ask("KEYS", "*")).toBe("-ERR Command not allowed inside a transaction");
 });

@@ -3,7 +3,6 @@ import type { ScheduledWork } from "../../execution/admission/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { ALL_DATABASES, decodeDatabaseCounts, SHARD_KEYS } from "../../execution/state-machine/index.ts";
 import type { KeyCounts, KeyCountsByShard, NodeApi } from "../../node/index.ts";
-import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { type KeyScope, oneSlotPerShard, slotsInScope } from "./shards.ts";
 
 /** A healthy shard replies much sooner. Operators need INFO most when a shard is not healthy, so the wait is short. */
@@ -43,15 +42,13 @@ export class LeaderKeyCounts {
 
   /**
    * The result leaves out a shard that has no reachable leader, replies with an error, or does not reply within
-   * WAIT_MS_MAX. It is empty if too many reads are in flight, or if the cluster is below format level 3.
+   * WAIT_MS_MAX. It is empty if too many reads are in flight.
    *
    * `done` may be called synchronously. After a wait for the leaders, it is called only when admission control admits
    * the client again. It renders a reply, and the counts for hundreds of clients can arrive in one iteration.
    */
   read(client: KeyScope & { readonly id: number }, done: (counts: KeyCountsByShard) => void): void {
     const node = this.#node;
-    // A cluster has a coordinator from level 3 on. Before that, a leader may run a release that rejects ALL_DATABASES.
-    if (coordinatorOf(node.map) === undefined) return done(new Map());
     const shards = oneSlotPerShard(slotsInScope(client, node).filter(({ group }) => this.#hasReachableLeader(group)));
     const countsByShard = new Map<GroupId, readonly KeyCounts[]>();
     let pending = shards.size;

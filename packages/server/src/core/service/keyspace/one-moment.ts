@@ -27,7 +27,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
-/** A command begins again after a change of leader, or while the cluster has no coordinator, but only this often. */
+/** A command begins again after a change of leader, but only this often. */
 export const ATTEMPTS_MAX = 8;
 
 export const KEPT_CHANGING: ErrorReply = noEffectError(
@@ -105,33 +105,27 @@ export function countAtOneMoment(database: number, node: NodeApi): AsyncReply {
   const complete = (reply: Reply): void => asyncReply.complete(reply);
   const sumOf = (counts: ViewReplies): Reply =>
     integer([...counts.values()].reduce((sum, { keyCount }) => sum + keyCount, 0));
-  const attempt = (number: number): void => {
-    const shards = shardsWith(node, ALL_SLOTS);
-    const count = (then: (counts: ViewReplies) => void): void =>
-      askShards(
-        node,
-        shards,
-        () => ({ action: "count", database }),
-        (counts, error) => (error === undefined ? then(counts) : complete(error)),
-      );
-    const onConflict = (): void => {
-      if (coordinatorOf(node.map) === undefined)
-        return number < ATTEMPTS_MAX ? attempt(number + 1) : complete(KEPT_CHANGING);
-      const slot = withDatabaseNumber(database, ROUTE.slot);
-      node.coordinate({ ...ROUTE, spec: wholeKeyspace.dbsize, args: [], slot, complete });
-    };
-    count((first) => {
-      if (!ownEachSlotOnce(first, ALL_SLOTS)) return onConflict();
-      if (shards.length === 1) return complete(sumOf(first));
-      if (hasLocks(first)) return onConflict();
-      count((second) => {
-        if (shards.every((shard) => first.get(shard)?.position === second.get(shard)?.position))
-          complete(sumOf(second));
-        else onConflict();
-      });
-    });
+  const shards = shardsWith(node, ALL_SLOTS);
+  const count = (then: (counts: ViewReplies) => void): void =>
+    askShards(
+      node,
+      shards,
+      () => ({ action: "count", database }),
+      (counts, error) => (error === undefined ? then(counts) : complete(error)),
+    );
+  const onConflict = (): void => {
+    const slot = withDatabaseNumber(database, ROUTE.slot);
+    node.coordinate({ ...ROUTE, spec: wholeKeyspace.dbsize, args: [], slot, complete });
   };
-  attempt(1);
+  count((first) => {
+    if (!ownEachSlotOnce(first, ALL_SLOTS)) return onConflict();
+    if (shards.length === 1) return complete(sumOf(first));
+    if (hasLocks(first)) return onConflict();
+    count((second) => {
+      if (shards.every((shard) => first.get(shard)?.position === second.get(shard)?.position)) complete(sumOf(second));
+      else onConflict();
+    });
+  });
   return asyncReply;
 }
 
@@ -153,7 +147,7 @@ export function openViews(
     for (const [shard, view] of views) closeView(node, shard, view);
     done(error ?? (statuses.includes("busy") ? TOO_MANY_VIEWS : undefined));
   };
-  if (isRetry && coordinatorOf(node.map) !== undefined) {
+  if (isRetry) {
     const complete = (reply: Reply): void =>
       reply.type === "bulk" ? check(VIEW_REPLIES_CODEC.decode(reply.bytes)) : done(reply as ErrorReply);
     return node.coordinate({ ...ROUTE, spec: KEY_VIEW, args: [VIEW_REQUEST_CODEC.encode(open)], complete });

@@ -83,7 +83,7 @@ export class PopProbe {
         observations.set(group, observation);
         if (observations.size === this.#parts.size) whenEmpty(observations);
       };
-      const spec = round === "first" && this.#node.rulesOf(group).hasPopProbe ? observing.probe : observing.confirm;
+      const spec = round === "first" ? observing.probe : observing.confirm;
       this.#node.execute({ spec, args, slot, redirect, allowStale: false, complete });
     }
   }

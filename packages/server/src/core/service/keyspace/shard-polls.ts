@@ -80,7 +80,7 @@ export class ShardPolls {
    */
   cancel(): void {
     for (const part of this.#parts) {
-      if (part.pollId !== undefined && part.pollId !== NO_POLL_ID) this.#release(part, part.positions, part.pollId);
+      if (part.pollId !== undefined) this.#release(part, part.positions, part.pollId);
     }
   }
 

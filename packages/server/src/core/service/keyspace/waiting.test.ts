@@ -8,11 +8,10 @@ const ALL = ["b", `{b}${LONG}`, "a", `{a}${LONG}`];
 
 /** The keys a, b and c are in different shards. One LONG key or value fills the memory for replies. */
 function cluster(count: number) {
-  const it = world({ shards: 3, coordinator: true });
+  const it = world({ shards: 3 });
   const { node } = it;
   Object.assign(node.replyLimits, { largeBytes: 1_000, pieceBytes: 1_000, memoryBytesMax: 2_000 });
   for (const key of ["a", "b", `{a}${LONG}`, `{b}${LONG}`]) it.client.ask("SET", key, LONG);
-  node.logsReads = true;
   node.manual = true;
   node.reply = ({ spec }) => {
     const values = spec.name.endsWith("values") ? [array([bulk(new Uint8Array(LONG.length))])] : [];

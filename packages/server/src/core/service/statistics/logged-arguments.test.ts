@@ -5,7 +5,7 @@ import { SLOWLOG_ARGS_MAX } from "./command-log.ts";
 
 /** Sends the commands, and returns the arguments of the newest entry in the slow log. */
 function logged(commands: readonly string[][], prepare?: (client: FakeClient) => void): Shown[] {
-  const { node, client, another } = world({ coordinator: true });
+  const { node, client, another } = world();
   // The fake node has no sessions.
   node.reply = ({ spec }) => (spec.name.startsWith("client-session.") ? { type: "integer", value: 1 } : undefined);
   client.ask("CONFIG", "SET", "slowlog-log-slower-than", "0");

@@ -20,7 +20,6 @@ import { CONNECTION_PREFIXES_MAX, NODE_PREFIXES_MAX, PREFIX_BYTES_MAX } from "./
 import type { Tracker, TrackingClient } from "./tracker.ts";
 import type { Tracking } from "./tracking.ts";
 
-const NOT_UPGRADED = err("client-side caching needs format level 3: finish the upgrade of the cluster first");
 const TOO_MANY_PREFIXES = err(
   `a connection may track ${CONNECTION_PREFIXES_MAX} prefixes of ${PREFIX_BYTES_MAX} bytes, and a node ${NODE_PREFIXES_MAX} in total; use fewer and shorter prefixes`,
 );
@@ -97,7 +96,6 @@ function setTracking(args: readonly Uint8Array[], client: TrackingClient, source
   if (state !== "on") return state === "off" ? OK : SYNTAX_ERROR;
   const conflict = conflictOf(given, client.tracker);
   if (conflict !== undefined) return conflict;
-  if (!node.requestLimits.rules.hasClientTracking) return NOT_UPGRADED;
   const { flags, redirect } = given;
   const mode = (["bcast", "optin", "optout"] as const).find((flag) => flags.has(flag)) ?? "default";
   const prefixes = mode === "bcast" && given.prefixes.length === 0 ? [""] : given.prefixes;

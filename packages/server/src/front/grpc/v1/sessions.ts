@@ -109,8 +109,7 @@ function closeOnShards(
 function allShards(node: NodeApi): Map<GroupId, Slot> {
   const shards = oneSlotPerShard(slotsInScope(GRPC_CLIENT, node));
   for (const { group, from } of node.map.reshard?.target ?? []) if (!shards.has(group)) shards.set(group, from as Slot);
-  // The flag makes a shard open the session even if it does not own the slot. Without a coordinator, slots do not move.
-  if (node.map.coordinator !== undefined)
-    for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
+  // The flag makes a shard open the session even if it does not own the slot.
+  for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
   return shards;
 }

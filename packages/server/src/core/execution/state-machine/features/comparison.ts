@@ -84,7 +84,7 @@ export const CHECK_PROGRESS_CODEC: Codec<CheckProgress> = codec<CheckProgress>(
     for (const field of [request, rows, endedRequest, endedAtMs, completeAtMs]) out.u64(field);
     writeOptional(out, next, writePosition);
     writeList(out, missed, (_, replica) => out.u64(replica));
-    // Both are 0 without the rule `recordsEqualReplicas`, so the older levels keep their format.
+    // Both are 0 below format level 9, so the older levels keep their format.
     if (equalSoFarTerm !== 0 || equalTerm !== 0) for (const field of [equalSoFarTerm, equalTerm]) out.u64(field);
   },
   (input) => ({

@@ -82,7 +82,7 @@ export class EvictionFeature implements ShardFeature<"evictKey"> {
     };
     const tick = (nowMs: number): void => {
       context.accesses = eviction.accesses;
-      const policy = replica.leads && rulesAt(level.current).evictsKeys ? eviction.policy : undefined;
+      const policy = replica.leads ? eviction.policy : undefined;
       // The time is 0 until the node has compared its clock with the others.
       if (policy === undefined || node.clock.timeMs() === 0) return stop();
       if (evictor?.policy !== policy) stop();

@@ -40,8 +40,7 @@ export class LogTimeRepair implements LeaderJob {
   }
 
   tick(nowMs: number): void {
-    const { applied, level } = this.#state;
-    if (!rulesAt(level.current).lowersLogTime || !this.#node.clock.isFarAhead(applied.logTimeMs)) return this.#stop();
+    if (!this.#node.clock.isFarAhead(this.#state.applied.logTimeMs)) return this.#stop();
     if (!this.#replica.canSubmit) return;
     this.#attempt ??= { startedMs: nowMs, sweeps: this.#newSweeps(), nextCheckMs: nowMs };
     for (const sweep of this.#attempt.sweeps) sweep.tick(nowMs);

@@ -1,11 +1,11 @@
 /** Bounds the memory of the key lists that KEYS, SCAN and RANDOMKEY need within a transaction or script. */
 
-import { LEVEL_2_REQUEST_LIMITS } from "../../../base/index.ts";
+import { ONE_ENTRY_REQUEST_LIMITS } from "../../../base/index.ts";
 import type { ScannedKey } from "../../../storage/store/index.ts";
 import { err, type Reply } from "../../commands/index.ts";
 
 /** Keys above this length are long. No key is long below format level 3, so the limit cannot change an old entry. */
-const SHORT_KEY_BYTES_MAX: number = LEVEL_2_REQUEST_LIMITS.keyBytesMax;
+const SHORT_KEY_BYTES_MAX: number = ONE_ENTRY_REQUEST_LIMITS.keyBytesMax;
 
 /**
  * The total length of the long keys that a shard lists for a transaction or script. The limit on the number of keys

@@ -35,12 +35,3 @@ test.each([
     expect.stringMatching(commits ? /3$/ : /1$/),
   ]);
 });
-
-test("a bounded command keeps its transaction out of the logs of released levels", () => {
-  const levels = [false, true].map((isBounded) => {
-    const encoder = new TransactionEncoder();
-    encoder.add(commandByName(latin1Bytes("get"))!.opcode, [latin1Bytes("k")], 0, isBounded);
-    return levelOf(transactions.write, slot(0), [encoder.finish([])]);
-  });
-  expect(levels).toEqual([LEVEL_1, firstLevelOf("boundsRounds")]);
-});

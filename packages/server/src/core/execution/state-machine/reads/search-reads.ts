@@ -38,9 +38,9 @@ export interface SearchRequest {
   readonly tagsOf?: string | undefined;
   /** The sender refuses a result that LIMIT has cut, so the shard need not send the hits of one. */
   readonly needsAll?: boolean | undefined;
-  /** As in `SearchOptions`. Release 0.8.0 neither sends nor reads this. */
+  /** As in `SearchOptions`. */
   readonly marksJsonTypes?: boolean | undefined;
-  /** The index from before FT.ALTER must not answer. Release 0.8.0 has no such index. */
+  /** The index from before FT.ALTER must not answer. */
   readonly needsCurrentIndex?: boolean | undefined;
   /** The client has closed its side of the connection. */
   readonly mayBeUnwanted?: boolean | undefined;
@@ -221,7 +221,7 @@ export interface IndexStatus extends SearchProgress {
   readonly error: string;
 }
 
-/** What FT.INFO needs during a build. Release 0.8.0 does not send it. */
+/** What FT.INFO needs during a build. */
 export interface IndexCounts {
   /** An estimate that is not too low because of a rebuild. */
   readonly expectedDocuments?: number;
@@ -250,6 +250,7 @@ export const INDEX_STATUS_CODEC: Codec<IndexStatus & IndexCounts> = codec(
     lastFailedKey: readText(input),
     lastFailure: readText(input),
     error: readText(input),
-    ...(input.remaining > 0 && { expectedDocuments: input.u64(), isFirstBuild: readFlag(input) }),
+    expectedDocuments: input.u64(),
+    isFirstBuild: readFlag(input),
   }),
 );

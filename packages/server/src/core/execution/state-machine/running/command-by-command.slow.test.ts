@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { LEVEL_1, LEVEL_2_REQUEST_LIMITS, LEVEL_NEWEST, latin1Bytes, SherdError } from "../../../base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST, latin1Bytes, ONE_ENTRY_REQUEST_LIMITS, SherdError } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { type CommandSpec, commandByOpcode } from "../../commands/index.ts";
 import { COMMAND_LIMITS } from "../limits/command-limits.ts";
@@ -151,9 +151,9 @@ const many = (count: number, line: (n: number) => string): string =>
 const keysOf = (count: number): string => Array.from({ length: count }, (_, n) => `k${n}`).join(" ");
 
 test.each([
-  ["parts of a large value", many(LEVEL_2_REQUEST_LIMITS.transactionCommandsMax, () => "getrange large 5 6")],
-  ["writes of one key", many(LEVEL_2_REQUEST_LIMITS.transactionCommandsMax, () => "incr n")],
-  ["writes of many keys", many(LEVEL_2_REQUEST_LIMITS.transactionCommandsMax, (n) => `set k${n} v ex 100`)],
+  ["parts of a large value", many(ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax, () => "getrange large 5 6")],
+  ["writes of one key", many(ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax, () => "incr n")],
+  ["writes of many keys", many(ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax, (n) => `set k${n} v ex 100`)],
   ["keys", many(4, () => `del ${keysOf(16_383)}`)],
   ["pairs", many(4, () => `mset ${keysOf(16_382)}`)],
   ["copies of a large value", many(8, (n) => `copy large to${n}`)],

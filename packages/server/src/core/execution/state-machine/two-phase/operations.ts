@@ -96,7 +96,7 @@ export interface LockReply {
   readonly libraryVersion: number;
   /** All function libraries, if the lock wants them. */
   readonly libraries?: LibraryUpdate | undefined;
-  /** The shard stores the definition of an index, which is possible only under the rule `hasSearch`. */
+  /** The shard stores the definition of an index. */
   readonly hasIndexes?: true | undefined;
   /** The answer to `Lock.slotsToList`. The slots of other shards are empty. */
   readonly listing?: SlotListing | undefined;
@@ -179,7 +179,6 @@ export interface Prepare {
   readonly validUntilMs: number;
   readonly reads: readonly KeyVersion[];
   readonly changes: ShardChanges;
-  /** Only under the rule `overlapsBatches`. */
   readonly unfetched?: Unfetched | undefined;
 }
 
@@ -257,7 +256,7 @@ export interface Decision {
   readonly nextValueId: number;
   /** The replies for the sessions in which nodes have forwarded the requests. */
   readonly replies: readonly SessionReply[];
-  /** Only under the rule `recordsChangedDatabases`, and only if there are any. Only a continuous backup reads it. */
+  /** Only from format level 4 on, and only if there are any. Only a continuous backup reads it. */
   readonly databases?: ChangedDatabases | undefined;
   /** Only under the rule `givesScriptsDistinctTimes`: the last time that a script of the batch has read. */
   readonly scriptTimeUs?: number | undefined;

@@ -67,8 +67,6 @@ export class Settings {
   tcpKeepaliveSeconds: number = TCP_KEEPALIVE_SECONDS_DEFAULT;
   clientsMax: number;
   trackedKeysMax = 1_000_000;
-  /** Until the cluster is at format level 3, `notify-keyspace-events` is only stored here, and has no effect. */
-  eventsBeforeUpgrade = "";
   slowlogSlowerThanUs = 10_000;
   slowlogLength = 128;
   largeRequestBytes: number = 1024 * 1024;
@@ -145,16 +143,13 @@ export class Settings {
   }
 
   /** Validates the values without changing anything. Returns the error for the first invalid one. */
-  prepare(pairs: Pairs, isUpgraded = true): Problem | SettingsChange {
+  prepare(pairs: Pairs): Problem | SettingsChange {
     const local: (() => void)[] = [];
     let cluster: Partial<ClusterSettings> | undefined;
     const seen = new Set<string>();
     for (const [given, value] of pairs) {
       const name = given.toLowerCase();
-      const accepted =
-        name === "notify-keyspace-events" && !isUpgraded
-          ? this.#acceptEventsBeforeUpgrade(value)
-          : (this.#byName.get(name)?.accept(value) ?? parseClusterSetting(name, value));
+      const accepted = this.#byName.get(name)?.accept(value) ?? parseClusterSetting(name, value);
       if (accepted === undefined) return `Unknown option or number of arguments for CONFIG SET - '${given}'`;
       const change = seen.has(name) ? "duplicate parameter" : accepted;
       if (typeof change === "string") {
@@ -179,11 +174,6 @@ export class Settings {
       return [[setting.storedName, setting.get() ?? ""] as const];
     });
     return stored.length === 0 ? undefined : Object.fromEntries(stored);
-  }
-
-  #acceptEventsBeforeUpgrade(text: string): Problem | (() => void) {
-    const parsed = EVENT_CLASSES.parse(text);
-    return typeof parsed === "string" ? parsed : () => void (this.eventsBeforeUpgrade = parsed.value);
   }
 
   /** Returns the settings of each kind with their defaults, for the manual. */

@@ -206,7 +206,13 @@ test("CLIENT UNBLOCK unblocks a client without losing an element that was alread
     expect([unblock(...reason), answered(), unblock()]).toEqual([1, [reply], 0]);
     node.waiting.length = 0;
   }
+  other.send("RPUSH", "l", "1");
+  node.answer();
+  node.iterate();
+  other.take();
   client.send("BLPOP", "l", "0");
+  // The probe finds the element.
+  node.answer();
   expect([unblock(), answered()]).toEqual([1, []]);
   node.waiting[0]?.complete({ type: "array", items: [] });
   expect(answered()).toEqual([[]]);

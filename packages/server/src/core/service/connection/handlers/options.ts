@@ -17,9 +17,6 @@ const VALUES: ReadonlyMap<string, boolean | undefined> = new Map([
 
 const UNKNOWN_OPTION = err(`unknown option; the options are ${[...OPTIONS.keys()].join(" and ")}`);
 const UNKNOWN_VALUE = err("the value must be 'yes', 'no' or 'default', or 'slot' for ordered-pipelines");
-const NO_COORDINATOR = err(
-  "atomic multi-key commands need the coordinator, which a cluster has from format level 3 on; finish the upgrade first",
-);
 
 /** Handles SHERD.OPTION. */
 export function option([name, value, ...rest]: readonly Uint8Array[], client: Client, { map }: NodeApi): Reply {
@@ -32,14 +29,11 @@ export function option([name, value, ...rest]: readonly Uint8Array[], client: Cl
     if (current === "slot") return bulkText(current);
     return bulkText(current ? "yes" : "no");
   }
-  // No other node sees a connection's option, so it needs no format level.
   if (field === "orderedPipelines" && word(value) === "slot") {
     client.orderedPipelines = "slot";
     return OK;
   }
   if (!VALUES.has(word(value))) return UNKNOWN_VALUE;
-  const isOn = VALUES.get(word(value));
-  if (field === "atomicMultiKeyCommands" && isOn === true && coordinatorOf(map) === undefined) return NO_COORDINATOR;
-  client[field] = isOn;
+  client[field] = VALUES.get(word(value));
   return OK;
 }

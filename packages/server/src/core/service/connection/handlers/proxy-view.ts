@@ -14,7 +14,7 @@ import {
   WAITS_FOR_NODE,
 } from "../../../execution/commands/index.ts";
 import { type ClusterMap, layoutOf, originalIdOf, pipelineOrderOf } from "../../../replication/cluster/index.ts";
-import { boundsRounds, type Client, type SharedState } from "../state/index.ts";
+import { type Client, type SharedState } from "../state/index.ts";
 
 /** Every proxy asks several times a second, so the node's status is collected at most once in this time. */
 const VERDICT_MS = 100;
@@ -73,7 +73,7 @@ export class ProxyView {
       hasReplicas: map.shards.some(({ replicas }) => replicas.some((replica) => replica.node === node.id)),
       room: this.#room,
       lanes: this.#lanesFor(client),
-      hasRoundOptions: boundsRounds(node),
+      hasRoundOptions: true,
       takesReports: true,
       connections: names === "" ? undefined : names.split(",").map((name) => this.#progressOf(name)),
     };

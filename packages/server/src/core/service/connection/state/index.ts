@@ -15,5 +15,5 @@ export { CLIENTS_PER_ITERATION_MIN, COMMANDS_PER_CLOCK_CHECK } from "./intake-ti
 export { type KnownProxy, PROXY_SILENCE_MS_MAX, type ProxyList } from "./known-proxies.ts";
 export { MONITOR_OUTPUT_BYTES_MAX } from "./monitors.ts";
 export type { ReplicaWait, WaitCondition, WaitDone } from "./replica-waits.ts";
-export { boundsRounds, limitsRoundReplies } from "./round-rules.ts";
+export { limitsRoundReplies } from "./round-rules.ts";
 export { isExpensive, SCARCITY_THRESHOLD, SharedState } from "./shared-state.ts";

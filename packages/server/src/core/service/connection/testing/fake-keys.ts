@@ -1,6 +1,15 @@
 import { keySlot } from "@sherd/client/protocol";
 import { ALL_SLOTS, databaseOf, hashSlotOf, hasMultiSlotFlag, latin1, latin1Bytes } from "../../../base/index.ts";
-import { array, bulk, integer, NIL, OK, observing, type Reply } from "../../../execution/commands/index.ts";
+import {
+  array,
+  bulk,
+  integer,
+  NIL,
+  OK,
+  observing,
+  type Reply,
+  wholeKeyspace,
+} from "../../../execution/commands/index.ts";
 import { databaseIn, keyIn, nameIn } from "../../../execution/commands/testing/names.ts";
 import {
   CLEAR_KEYS,
@@ -14,19 +23,26 @@ import {
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
-  SWAP,
+  VIEW_REPLIES_CODEC,
   VIEW_REPLY_CODEC,
   VIEW_REQUEST_CODEC,
+  type ViewReply,
 } from "../../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../../node/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
 
 /**
- * Simulates a shard's reply to a request on its whole keyspace, from a Map of the whole store. Returns undefined for
+ * Simulates the reply to a request on the whole keyspace, from a Map of the whole store. Returns undefined for
  * other requests. A position is the number of keys already returned from its slot. Patterns are ignored.
  */
 export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Request): Reply | undefined {
-  if (request.spec === KEY_VIEW) return viewReply(node, rows, request);
+  if (request.spec === KEY_VIEW) {
+    if (request.shard !== undefined) return bulk(VIEW_REPLY_CODEC.encode(viewOf(node, rows, request)));
+    const views = node.map.shards.map(
+      ({ group }) => [group, viewOf(node, rows, { ...request, shard: group })] as const,
+    );
+    return bulk(VIEW_REPLIES_CODEC.encode(new Map(views)));
+  }
   const group = node.shardOf(request.slot);
   const database = databaseOf(request.slot);
   const slotOf = (key: string): Request["slot"] => keySlot(latin1Bytes(key)) as Request["slot"];
@@ -37,11 +53,17 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
     case CLEAR_KEYS:
       for (const name of hasMultiSlotFlag(request.slot) ? keys.map(nameOf) : all) rows.delete(name);
       return OK;
-    case SWAP: {
-      const pair = [...(request.args[0] as Uint8Array)];
-      const swapped = all.map((name) => [name, pair[1 - pair.indexOf(databaseIn(name))]] as const);
+    case wholeKeyspace.flushall:
+      rows.clear();
+      return OK;
+    case wholeKeyspace.flushdb:
+      for (const name of rows.keys()) if (databaseIn(name) === database) rows.delete(name);
+      return OK;
+    case wholeKeyspace.swapdb: {
+      const pair = request.args.map((arg) => Number(latin1(arg)));
+      const swapped = [...rows.keys()].map((name) => [name, pair[1 - pair.indexOf(databaseIn(name))]] as const);
       const kept = swapped.map(([name, to]) => [nameIn(to ?? databaseIn(name), keyIn(name)), rows.get(name)] as const);
-      for (const name of all) rows.delete(name);
+      rows.clear();
       for (const [name, row] of kept) rows.set(name, row as Row);
       return OK;
     }
@@ -72,9 +94,9 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
 }
 
 /** A view has all its keys in the first reply. */
-function viewReply(node: NodeApi, rows: Map<string, Row>, { shard, args }: Request): Reply {
+function viewOf(node: NodeApi, rows: Map<string, Row>, { shard, args }: Request): ViewReply {
   const asked = VIEW_REQUEST_CODEC.decode(args[0] as Uint8Array);
-  if ("id" in asked) return bulk(VIEW_REPLY_CODEC.encode(EMPTY_VIEW_REPLY));
+  if ("id" in asked) return EMPTY_VIEW_REPLY;
   const { from, to } = asked.action === "open" ? asked.slots : ALL_SLOTS;
   const found = [...rows.keys()]
     .filter((name) => databaseIn(name) === asked.database)
@@ -84,7 +106,7 @@ function viewReply(node: NodeApi, rows: Map<string, Row>, { shard, args }: Reque
     .sort((a, b) => a.slot - b.slot);
   const owned = node.map.shards.find(({ group }) => group === shard)?.slots ?? [];
   const keys = asked.action === "open" ? found.map(({ key }) => key) : [];
-  return bulk(VIEW_REPLY_CODEC.encode({ ...EMPTY_VIEW_REPLY, owned, keyCount: found.length, keys }));
+  return { ...EMPTY_VIEW_REPLY, owned, keyCount: found.length, keys };
 }
 
 function countSlots(node: NodeApi, { slot, args: [last] }: Request, slots: readonly number[]): Reply {

@@ -9,10 +9,10 @@ import {
   hashSlotOf,
   LARGE_REQUEST_LIMITS,
   type LargeRequestLimits,
-  LEVEL_2_COMMAND_WORK_BYTES_MAX,
   LEVEL_NEWEST,
   latin1,
   latin1Bytes,
+  MIB,
   type NodeId,
   nodeId,
   REPLY_BYTES_MAX,
@@ -85,8 +85,6 @@ import { keysReply } from "./fake-keys.ts";
 
 export interface FakeNodeOptions {
   readonly shards?: number;
-  /** The cluster has a coordinator. */
-  readonly coordinator?: boolean;
   /** Nodes of the cluster; this one is the first. Shard n is led by node n modulo nodes. */
   readonly nodes?: readonly { readonly clusterPort: number; readonly host?: string }[];
   /** Requests wait for a call of `answer` instead of running immediately. */
@@ -133,8 +131,6 @@ export class FakeNode implements NodeApi {
   /** The arguments of each call of `finishUpgrade`. `unfinished` is the error that it returns. */
   readonly finished: (readonly string[])[] = [];
   unfinished: string | undefined;
-  /** Whether requests may take the path of earlier ones. */
-  logsReads = false;
   ready = true;
   problems: readonly Problem[] = [];
   mapIsCurrent: boolean;
@@ -175,7 +171,10 @@ export class FakeNode implements NodeApi {
     admission: this.admission,
     shardOf: (slot) => this.shardOf(slot),
     replicaOf: () => ({
-      stateMachine: { level: 2, keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } },
+      stateMachine: {
+        level: LEVEL_NEWEST,
+        keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length },
+      },
     }),
   });
   /** Each command counts as its own log entry. */
@@ -189,7 +188,7 @@ export class FakeNode implements NodeApi {
     this.manual = options.manual ?? false;
     this.mapIsCurrent = options.mapIsCurrent ?? true;
     this.map = { ...mapOf(nodes, options.shards ?? 1), users: options.users };
-    if (options.coordinator === true) this.map = { ...this.map, coordinator: groupId(this.map.shards.length + 1) };
+    this.map = { ...this.map, coordinator: groupId(this.map.shards.length + 1) };
     this.#scripts = testScripts().scripts;
     const rows = this.rows;
     const version = (): number => this.#version;
@@ -223,7 +222,7 @@ export class FakeNode implements NodeApi {
       charge: () => true,
       latin1,
       missCount: 0,
-      workLeft: LEVEL_2_COMMAND_WORK_BYTES_MAX,
+      workLeft: 144 * MIB,
       replyBytesMax: REPLY_BYTES_MAX,
       scripts: this.#scripts,
     };
@@ -319,7 +318,7 @@ export class FakeNode implements NodeApi {
   }
 
   rulesOf(): Rules {
-    return { ...rulesAt(LEVEL_NEWEST), logsReads: this.logsReads };
+    return rulesAt(LEVEL_NEWEST);
   }
 
   coordinate(request: Request, reason: CoordinationReason = "other"): void {

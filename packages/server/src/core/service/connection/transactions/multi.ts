@@ -3,7 +3,7 @@ import {
   hashSlotOf,
   hasMultiSlotFlag,
   INPUT_MEMORY_FULL_TEXT,
-  LEVEL_2_REQUEST_LIMITS,
+  ONE_ENTRY_REQUEST_LIMITS,
   type RequestLimits,
   type Slot,
   withMultiSlotFlag,
@@ -219,8 +219,8 @@ export class Multi {
     this.#bytes += bytes;
     // In a long transaction, the overhead per command and the length fields of the arguments add up.
     const isLong =
-      this.queue.length >= LEVEL_2_REQUEST_LIMITS.transactionCommandsMax ||
-      this.encoder.bytes > LEVEL_2_REQUEST_LIMITS.transactionBytesMax;
+      this.queue.length >= ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax ||
+      this.encoder.bytes > ONE_ENTRY_REQUEST_LIMITS.transactionBytesMax;
     if (isLong) bytes += COMMAND_OVERHEAD_BYTES + 4 * args.length;
     if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
     this.reservedBytes += bytes;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX } from "../../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, ONE_ENTRY_REQUEST_LIMITS } from "../../../base/index.ts";
 import { errorReply, OK } from "../../../execution/commands/index.ts";
 import { CLIENTS_CHECK_MS } from "../client-reaper.ts";
 import { SCARCITY_THRESHOLD } from "../state/index.ts";
@@ -85,7 +85,7 @@ test("a command that cannot be queued counts as one rejected call", () => {
 
 test("an oversized command after MULTI aborts the transaction", () => {
   const { node, client } = world();
-  node.requestLimits = LEVEL_2_REQUEST_LIMITS;
+  node.requestLimits = ONE_ENTRY_REQUEST_LIMITS;
   client.ask("MULTI");
   client.ask("SET", "{k}1", "a");
   expect(client.ask("SET", "{k}2", new Uint8Array(LEVEL_2_VALUE_BYTES_MAX + 1))).toMatch(
@@ -119,9 +119,7 @@ test("transactions can be pipelined with commands before and after them", () => 
     ["EXEC"],
     ["GET", "k"],
   );
-  expect(node.waiting.map(({ spec }) => spec.name)).toEqual(["set", "exec", "exec"]);
-  node.answerAll();
-  node.iterate();
+  expect(node.waiting.map(({ spec }) => spec.name)).toEqual(["set", "exec", "exec", "get"]);
   node.answerAll();
   node.iterate();
   expect(client.take()).toEqual([
@@ -268,13 +266,13 @@ test("on the cluster port a command for another node is answered MOVED when it i
 
 test("a transaction is limited in size, and counts against the node's input budget until it ends", () => {
   const { node, connections, client } = world();
-  node.requestLimits = LEVEL_2_REQUEST_LIMITS;
+  node.requestLimits = ONE_ENTRY_REQUEST_LIMITS;
   const value = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX);
   client.ask("MULTI");
   expect(client.ask("SET", "k", value)).toBe("QUEUED");
   expect(connections.input.reservedBytes).toBe(LEVEL_2_VALUE_BYTES_MAX + 1);
   expect(
-    client.ask("SET", "k", new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax - LEVEL_2_VALUE_BYTES_MAX)),
+    client.ask("SET", "k", new Uint8Array(ONE_ENTRY_REQUEST_LIMITS.transactionBytesMax - LEVEL_2_VALUE_BYTES_MAX)),
   ).toMatch(/^-ERR the transaction is too large/);
   expect(client.ask("EXEC")).toBe(ABORTED);
   expect(connections.input.reservedBytes).toBe(0);
@@ -285,11 +283,11 @@ test("a transaction is limited in size, and counts against the node's input budg
 
   const second = new FakeClient(connections);
   second.ask("MULTI");
-  second.pipeline(...Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax }, () => ["PING"]));
+  second.pipeline(...Array.from({ length: ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax }, () => ["PING"]));
   expect(new Set(second.take())).toEqual(new Set(["QUEUED"]));
   expect(second.ask("PING")).toMatch(/^-ERR the transaction is too large/);
   second.ask("DISCARD");
-  const keys = Array.from({ length: LEVEL_2_REQUEST_LIMITS.watchedKeysMax }, () => "k");
+  const keys = Array.from({ length: ONE_ENTRY_REQUEST_LIMITS.watchedKeysMax }, () => "k");
   expect(second.ask("WATCH", ...keys)).toBe("OK");
   expect(second.ask("WATCH", "k")).toBe("-ERR at most 1024 keys may be watched at a time");
 });
@@ -329,7 +327,7 @@ test("a read-only transaction that is repeated publishes only once", () => {
 test("local commands beyond an EXEC's reply budget fail with an error, and the others run", () => {
   const { connections, client } = world();
   // 1 MiB of names.
-  const name = "c".repeat(LEVEL_2_REQUEST_LIMITS.keyBytesMax - 4);
+  const name = "c".repeat(ONE_ENTRY_REQUEST_LIMITS.keyBytesMax - 4);
   const listener = new FakeClient(connections);
   for (let n = 1_000; n < 2_000; n += 1) listener.ask("SUBSCRIBE", `${name}${n}`);
   client.ask("MULTI");
@@ -339,7 +337,7 @@ test("local commands beyond an EXEC's reply budget fail with an error, and the o
   client.ask("PUBLISH", "none", "x");
   client.ask("GET", "k");
   const replies = client.ask("EXEC") as Shown[];
-  const answered = Math.ceil(TRANSACTION_LOCAL_REPLY_BYTES_MAX / 1_000 / (LEVEL_2_REQUEST_LIMITS.keyBytesMax + 32));
+  const answered = Math.ceil(TRANSACTION_LOCAL_REPLY_BYTES_MAX / 1_000 / (ONE_ENTRY_REQUEST_LIMITS.keyBytesMax + 32));
   expect(replies.slice(1, 21).map((reply) => Array.isArray(reply))).toEqual(
     Array.from({ length: 20 }, (_, at) => at < answered),
   );

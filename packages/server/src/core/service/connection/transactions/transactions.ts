@@ -37,7 +37,6 @@ import {
 import type { LocalCommands } from "../handlers/index.ts";
 import { type InFlightRequest, PendingLocalCommand, TO_COORDINATOR } from "../requests/index.ts";
 import {
-  boundsRounds,
   type Client,
   isExpensive,
   limitsRoundReplies,
@@ -60,15 +59,6 @@ export const TRANSACTION_LOCAL_COMMANDS_MAX = 128;
 
 const QUEUED: Reply = { type: "simple", text: "QUEUED" };
 const ABORTED = errorReply("EXECABORT", "Transaction discarded because of previous errors.");
-const NO_COORDINATOR = noEffectError(
-  "TRYAGAIN",
-  "Through the proxy, this command needs the coordinator, which the cluster does not have yet",
-);
-/** Only an operator can end this state, so the error must not be one for which the proxy waits and retries. */
-const NOT_UPGRADED = noEffectError(
-  "ERR",
-  new SherdError("SHERD_LEVEL_NOT_YET", "Through the proxy, this command needs format level 3.").message,
-);
 const NOT_IN_TRANSACTION = err("Command not allowed inside a transaction");
 /** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
 const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
@@ -243,11 +233,9 @@ export class Transactions implements TransactionState {
     }
     const multi = this.#multi as Multi;
     multi.isJoined ||= options?.isJoined === true;
-    multi.isBounded ||= options?.isBounded === true && boundsRounds(this.#shared.node);
+    multi.isBounded ||= options?.isBounded === true;
     multi.isSilent ||= options?.isSilent === true;
-    // SILENT cannot be ignored as BOUNDED is, because the order of messages depends on it.
-    const isKnown = options !== undefined && (!options.isSilent || boundsRounds(this.#shared.node));
-    const error = !isKnown ? SYNTAX_ERROR : options.lostKey && this.#loseWatch(multi, options.lostKey);
+    const error = options === undefined ? SYNTAX_ERROR : options.lostKey && this.#loseWatch(multi, options.lostKey);
     if (error !== undefined) this.abort();
     return error ?? OK;
   }
@@ -287,10 +275,7 @@ export class Transactions implements TransactionState {
       const shared = this.#shared;
       onAllShards = shared.indexes.refusal(multi.database) ?? queuedSearchCommand(spec, args, this.#client, shared);
       if ("type" in onAllShards) return onAllShards;
-    } else if (this.#shared.dispatcher.mayCoordinate(this.#client)) onAllShards = commandOnAllShards(spec, args);
-    // The proxy's client has not asked for a transaction, so NOT_IN_TRANSACTION would be a wrong answer.
-    else if (this.isInRound && !this.#client.redirect && commandOnAllShards(spec, args) !== undefined)
-      return this.#shared.node.requestLimits.rules.hasCoordinator ? NO_COORDINATOR : NOT_UPGRADED;
+    } else if (!this.#client.redirect) onAllShards = commandOnAllShards(spec, args);
     if (onAllShards !== undefined) {
       multi.events ??= new TransactionEvents();
       multi.events.add(spec, args, multi.database, multi.queue.length);
@@ -375,7 +360,7 @@ export class Transactions implements TransactionState {
     const key = args[spec.keys.first - 1];
     // The key still decides where the transaction runs. A client that uses SHERD.ONCE picks the session of the first
     // key's shard, and cannot know that this command is invalid.
-    if (key !== undefined && multi.location?.key === undefined && this.#shared.dispatcher.mayCoordinate(this.#client)) {
+    if (key !== undefined && multi.location?.key === undefined && !this.#client.redirect) {
       multi.addLocation({ key, slot: withDatabaseNumber(multi.database, slotOfKey(key)) });
       multi.namesDatabases = true;
     }
@@ -390,7 +375,7 @@ export class Transactions implements TransactionState {
     const route = dispatcher.routeUnsplit(transactions.watch, args, client.database, client);
     if (typeof route !== "number" && !(route instanceof CoordinatorRoute)) return route;
     const location = { key: args[0] as Uint8Array, slot: typeof route === "number" ? route : route.slot };
-    const crossKey = dispatcher.mayCoordinate(client) ? undefined : watches.crossKeyError(location, this.#shardOf);
+    const crossKey = client.redirect ? watches.crossKeyError(location) : undefined;
     const error = crossKey ?? watches.limitError(args.length, node.requestLimits);
     // Wait if an earlier WATCH is still in flight. It may fail, and this WATCH would then no longer conflict with it.
     if (error !== undefined) return watches.isInFlight ? undefined : error;
@@ -442,7 +427,7 @@ export class Transactions implements TransactionState {
     if (multi.user !== this.#client.user) return RULES_CHANGED;
     for (const keyLocation of locations) multi.addLocation(keyLocation);
     const { node, dispatcher } = this.#shared;
-    if (multi.crossSlotError !== undefined && !dispatcher.mayCoordinate(this.#client)) return multi.crossSlotError;
+    if (multi.crossSlotError !== undefined && this.#client.redirect) return multi.crossSlotError;
     if (multi.location === undefined || !needsShard) return this.#execLocally(spec, multi);
     const isCoordinated =
       multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.scriptId);

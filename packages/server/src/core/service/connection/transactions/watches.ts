@@ -232,9 +232,9 @@ export class Watches {
   }
 
   /** Returns an error if one command cannot use this key together with the watched ones. */
-  crossKeyError(location: KeyLocation, shardOf: ShardOf | undefined): Reply | undefined {
+  crossKeyError(location: KeyLocation): Reply | undefined {
     const [first] = this.#parts;
-    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, location, shardOf);
+    return first && crossKeyError({ key: first.keys[0] as Uint8Array, slot: first.slot }, location, undefined);
   }
 
   /** Returns an error if this many more keys cannot be watched. */

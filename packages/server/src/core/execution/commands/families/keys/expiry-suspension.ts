@@ -55,7 +55,6 @@ export const suspensionCommands: readonly CommandSpec[] = defineCommands("server
 ]);
 
 const BAD_DATABASES = err(`name at most ${DATABASES} databases, by their numbers from 0 to ${DATABASES - 1}`);
-const LEVEL_IS_RISING = errorReply("TRYAGAIN", "The coordinator has not reached format level 4 yet");
 const NOT_ON_SHARD = err("only the coordinator runs SHERD.EXPIRY");
 
 const notEmpty = (database: number): Reply =>
@@ -97,7 +96,6 @@ const define = (name: string, opcode: number, access: "write" | "readonly", step
     flags: [access, "noscript"],
     keys: NO_KEYS,
     run(context, slot, args) {
-      if (!rulesAt(context.level).suspendsExpiry) return LEVEL_IS_RISING;
       const named = parseDatabases(args);
       if (named === undefined) return BAD_DATABASES;
       return context.suspension === undefined ? NOT_ON_SHARD : step(context.suspension, named, context, slot);

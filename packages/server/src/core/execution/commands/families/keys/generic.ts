@@ -285,10 +285,6 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     replies: ["integer"],
     events: replaces("copy_to"),
     cost: { values: ONE_KEY },
-    levelWith(args) {
-      const { database = 0 } = copyOptions(args) as CopyOptions;
-      return database === 0 ? LEVEL_1 : firstLevelOf("hasDatabases");
-    },
     check(args) {
       const options = copyOptions(args);
       return "type" in options ? options : undefined;

@@ -267,13 +267,9 @@ function restricted(opcode: number, write: boolean, isFunction: boolean): Comman
     keys: NO_KEYS,
     keysIn: (args) => args.slice(4, 2 + keysEnd(args.slice(2))),
     hasUndeclaredKeys: true,
-    check(args, rules) {
+    check(args) {
       const kind = kindOf(args);
-      const exists =
-        kind !== undefined &&
-        (kind.writeError === undefined || rules.hasReadOnly) &&
-        (kind.pagedScans !== true || rules.pagesScans);
-      return exists ? check(kind, args.slice(2)) : err("no such kind of script");
+      return kind === undefined ? err("no such kind of script") : check(kind, args.slice(2));
     },
     run: (context, slot, args) => {
       const kind = kindOf(args);

@@ -77,7 +77,6 @@ export function readFence(input: ByteReader): WriteFence {
   return { version, isFenced: (flags & FENCED) !== 0, isStandby: (flags & STANDBY) !== 0 };
 }
 
-const LEVEL_IS_RISING = errorReply("TRYAGAIN", "The coordinator has not reached format level 6 yet");
 const NOT_ON_SHARD = err("only the coordinator fences shards");
 const OVERTAKEN = errorReply("CONFLICT", "Another client has changed `read-only` in the meantime");
 
@@ -90,8 +89,7 @@ export const SET_FENCE: CommandSpec = defineInternalCommand({
   flags: ["write", "noscript"],
   keys: NO_KEYS,
   check: ([bytes]) => (bytes?.length === FENCE_BYTES ? undefined : SYNTAX_ERROR),
-  run({ level, fencing }, _slot, [bytes]) {
-    if (!rulesAt(level).hasReadOnly) return LEVEL_IS_RISING;
+  run({ fencing }, _slot, [bytes]) {
     if (fencing === undefined) return NOT_ON_SHARD;
     const wanted = readFence(new ByteReader(bytes as Uint8Array));
     const { fence = wanted } = fencing;

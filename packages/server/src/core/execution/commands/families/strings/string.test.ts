@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import {
   LEVEL_2,
   LEVEL_2_REPLY_BYTES_MAX,
-  LEVEL_2_REQUEST_LIMITS,
   LEVEL_2_VALUE_BYTES_MAX,
   LEVEL_3,
   latin1Bytes,
+  ONE_ENTRY_REQUEST_LIMITS,
   REQUEST_LIMITS,
   STRING_BYTES_MAX,
   slot,
@@ -154,23 +154,16 @@ test("invalid arguments are rejected before replication, with Redis' error texts
 });
 
 test.each([
-  [`setrange k ${LEVEL_2_VALUE_BYTES_MAX - 1} v`, 1],
-  [`setrange k ${LEVEL_2_VALUE_BYTES_MAX} v`, LEVEL_3],
-  [`setbit k ${LEVEL_2_VALUE_BYTES_MAX * 8 - 1} 1`, 1],
-  [`setbit k ${LEVEL_2_VALUE_BYTES_MAX * 8} 1`, LEVEL_3],
-  [`bitfield k get u8 ${LEVEL_2_VALUE_BYTES_MAX * 8}`, LEVEL_3],
-])("%s needs format level %i", (line, level) => {
+  [`setrange k ${LEVEL_2_VALUE_BYTES_MAX - 1} v`, true],
+  [`setrange k ${LEVEL_2_VALUE_BYTES_MAX} v`, false],
+  [`setbit k ${LEVEL_2_VALUE_BYTES_MAX * 8 - 1} 1`, true],
+  [`setbit k ${LEVEL_2_VALUE_BYTES_MAX * 8} 1`, false],
+  [`bitfield k get u8 ${LEVEL_2_VALUE_BYTES_MAX * 8}`, false],
+])("a script of level 2 may call %s: %s", (line, isAccepted) => {
   const [name, ...args] = line.split(" ").map(latin1Bytes);
-  expect(levelOf(commandByName(name as Uint8Array) as CommandSpec, slot(0), args)).toBe(level);
-});
-
-test("until the cluster is at level 3, a client gets the errors of level 2", () => {
-  const [name, ...args] = ["setrange", "k", String(LEVEL_2_VALUE_BYTES_MAX), "v"].map(latin1Bytes);
   const spec = commandByName(name as Uint8Array) as CommandSpec;
-  expect(validateCommand(spec, args, undefined, LEVEL_3, REQUEST_LIMITS)).toBeTypeOf("number");
-  expect(validateCommand(spec, args, undefined, LEVEL_3, LEVEL_2_REQUEST_LIMITS)).toMatchObject({
-    text: `string exceeds maximum allowed size (${LEVEL_2_VALUE_BYTES_MAX} bytes)`,
-  });
+  expect(typeof validateCommand(spec, args, undefined, LEVEL_2) === "number").toBe(isAccepted);
+  expect(validateCommand(spec, args, undefined, LEVEL_3)).toBeTypeOf("number");
 });
 
 test("below level 3, a value grows to its limit and not beyond; a rejected command changes nothing", () => {

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32, LEVEL_2_REQUEST_LIMITS, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes, slot } from "../../../../base/index.ts";
+import { crc32, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes, ONE_ENTRY_REQUEST_LIMITS, slot } from "../../../../base/index.ts";
 import {
   ABORTED,
   type CommandSpec,
@@ -26,7 +26,7 @@ const specOf = (name: string): CommandSpec => commandByName(bytes(name)) as Comm
 
 /** Encodes the argument of an EXEC from command lines, and from watched keys with their versions. */
 function blob(lines: readonly string[], watched: Readonly<Record<string, number>> = {}): Uint8Array {
-  const encoder = new TransactionEncoder(LEVEL_2_REQUEST_LIMITS);
+  const encoder = new TransactionEncoder(ONE_ENTRY_REQUEST_LIMITS);
   for (const line of lines) {
     const [name, ...args] = line.split(" ");
     expect(encoder.add(specOf(name as string).opcode, args.map(bytes))).toBe(true);
@@ -78,7 +78,7 @@ test("property: commands have the same replies and effects in a transaction as a
     fc.property(fc.array(command, { minLength: 2, maxLength: 30 }), (commands) => {
       const single = new Rows();
       const together = new Rows();
-      const encoder = new TransactionEncoder(LEVEL_2_REQUEST_LIMITS);
+      const encoder = new TransactionEncoder(ONE_ENTRY_REQUEST_LIMITS);
       const answers: string[] = [];
       for (const [name, ...args] of commands) {
         const given = args.map(bytes);
@@ -152,7 +152,7 @@ test("a forwarded transaction is validated as strictly as a queued one", () => {
   expect(text(transactions.grow, blob(["set foo 1 NX XX"]))).toBe("syntax error");
   expect(text(transactions.read, blob(["set foo 1"]))).toBe("malformed transaction");
   expect(text(transactions.grow, blob([]))).toBe("malformed transaction");
-  const nested = new TransactionEncoder(LEVEL_2_REQUEST_LIMITS);
+  const nested = new TransactionEncoder(ONE_ENTRY_REQUEST_LIMITS);
   nested.add(transactions.grow.opcode, [blob(["set foo 1"])]);
   expect(text(transactions.grow, nested.finish([]))).toBe("malformed transaction");
   const whole = blob(["set foo 1"], { foo: 3 });
@@ -163,15 +163,17 @@ test("a forwarded transaction is validated as strictly as a queued one", () => {
 });
 
 test("the size of a transaction is limited", () => {
-  const encoder = new TransactionEncoder(LEVEL_2_REQUEST_LIMITS);
-  for (let n = 0; n < LEVEL_2_REQUEST_LIMITS.transactionCommandsMax; n += 1)
+  const encoder = new TransactionEncoder(ONE_ENTRY_REQUEST_LIMITS);
+  for (let n = 0; n < ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax; n += 1)
     expect(encoder.add(1, [bytes("k")])).toBe(true);
   expect(encoder.add(1, [bytes("k")])).toBe(false);
   expect(
-    new TransactionEncoder(LEVEL_2_REQUEST_LIMITS).add(2, [bytes("k"), new Uint8Array(LEVEL_2_VALUE_BYTES_MAX)]),
+    new TransactionEncoder(ONE_ENTRY_REQUEST_LIMITS).add(2, [bytes("k"), new Uint8Array(LEVEL_2_VALUE_BYTES_MAX)]),
   ).toBe(true);
   expect(
-    new TransactionEncoder(LEVEL_2_REQUEST_LIMITS).add(2, [new Uint8Array(LEVEL_2_REQUEST_LIMITS.transactionBytesMax)]),
+    new TransactionEncoder(ONE_ENTRY_REQUEST_LIMITS).add(2, [
+      new Uint8Array(ONE_ENTRY_REQUEST_LIMITS.transactionBytesMax),
+    ]),
   ).toBe(false);
 });
 

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import {
   LEVEL_1,
   LEVEL_1_TRANSACTION_WORK_MAX,
-  LEVEL_2_REQUEST_LIMITS,
   LEVEL_2_VALUE_BYTES_MAX,
   latin1Bytes,
   NO_PAGING,
+  ONE_ENTRY_REQUEST_LIMITS,
   slot,
 } from "../../../../base/index.ts";
 import {
@@ -93,7 +93,7 @@ test("work: parts of large values cost nothing, and as many commands as there ma
   for (const line of ["getbit k 9", "getrange k 5 6", "bitfield_ro k get u8 3", "incr n"]) {
     const reply = exec(rows, [
       "set c 1",
-      ...Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax - 1 }, () => line),
+      ...Array.from({ length: ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax - 1 }, () => line),
     ]) as Reply;
     expect(reply.type, line).toBe("array");
   }
@@ -101,8 +101,8 @@ test("work: parts of large values cost nothing, and as many commands as there ma
 
 test("work: ordinary transactions of the largest size are allowed", () => {
   const keys = (from: number): string =>
-    Array.from({ length: (LEVEL_2_REQUEST_LIMITS.argumentsMax - 2) / 2 }, (_, n) => `k${from + n} v`).join(" ");
-  const sets = Array.from({ length: LEVEL_2_REQUEST_LIMITS.transactionCommandsMax }, (_, n) => `set k${n} v ex 100`);
+    Array.from({ length: (ONE_ENTRY_REQUEST_LIMITS.argumentsMax - 2) / 2 }, (_, n) => `k${from + n} v`).join(" ");
+  const sets = Array.from({ length: ONE_ENTRY_REQUEST_LIMITS.transactionCommandsMax }, (_, n) => `set k${n} v ex 100`);
   for (const lines of [[`mset ${keys(0)}`, `mset ${keys(10_000)}`], sets]) {
     expect((exec(new OldRows(), lines) as Reply).type).toBe("array");
   }

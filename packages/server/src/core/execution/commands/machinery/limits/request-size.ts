@@ -1,4 +1,4 @@
-import { encodedBytesOf, LEVEL_2_REQUEST_LIMITS, type RequestLimits } from "../../../../base/index.ts";
+import { encodedBytesOf, ONE_ENTRY_REQUEST_LIMITS, type RequestLimits } from "../../../../base/index.ts";
 import type { CommandSpec } from "../../types.ts";
 import { type ErrorReply, err } from "../replies/errors.ts";
 
@@ -26,17 +26,18 @@ const isGetKeys = ({ name }: CommandSpec, [subcommand]: readonly Uint8Array[]): 
   name === "command" && ["getkeys".length, "getkeysandflags".length].includes(subcommand?.length ?? 0);
 
 /**
- * Returns an error for a command that exceeds the lower size limits of format level 2 and may not do so. Those limits
+ * Returns an error for a command that exceeds ONE_ENTRY_REQUEST_LIMITS and may not do so. Those limits
  * still apply to:
  * - most local commands, which cannot be processed in parts;
  * - blocking commands, which send their keys again every second;
  * - the text of a script, which is stored in one row.
  */
 export function largeCommandRefusalOf(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
-  if (spec.family === "scripting" && spec.opcode !== 0) return sizeRefusalOf(args.slice(0, 1), LEVEL_2_REQUEST_LIMITS);
+  if (spec.family === "scripting" && spec.opcode !== 0)
+    return sizeRefusalOf(args.slice(0, 1), ONE_ENTRY_REQUEST_LIMITS);
   const mayBeLarge =
     spec.opcode === 0 ? LARGE_LOCAL_COMMANDS.has(spec.name) || isGetKeys(spec, args) : !spec.flags.includes("blocking");
-  const refusal = mayBeLarge ? undefined : sizeRefusalOf(args, LEVEL_2_REQUEST_LIMITS);
+  const refusal = mayBeLarge ? undefined : sizeRefusalOf(args, ONE_ENTRY_REQUEST_LIMITS);
   if (refusal === undefined || spec.opcode === 0) return refusal;
   return err(`${refusal.text} for '${spec.name}', as for every command that can block; use fewer keys at once`);
 }

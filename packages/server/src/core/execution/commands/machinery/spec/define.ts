@@ -27,7 +27,6 @@ export type ShardCommand = ClientCommand &
   KeyLayout &
   Mandatory<"complexity" | "duration" | "opcode" | "keyUses" | "replies" | "run"> &
   Optional<
-    | "levelWith"
     | "shownFlags"
     | "hasUndeclaredKeys"
     | "derivedKeysIn"
@@ -125,7 +124,6 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     complexity: fields.complexity,
     opcode: fields.opcode ?? 0,
     level: fields.level ?? 1,
-    levelWith: fields.levelWith,
     arity: fields.arity,
     flags: fields.flags,
     shownFlags: fields.shownFlags,

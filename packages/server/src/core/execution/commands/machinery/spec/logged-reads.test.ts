@@ -28,19 +28,13 @@ test.each([
 ])("%s is not a read that may be logged", (line) => expect(mayLog(line)).toBe(false));
 
 /** A read of a later level also needs a check of that level in `PathChooser`, and so does a later option. */
-test("the logged reads are those that replicas of format levels 4 and 9 can apply", () => {
-  const byLevel: Record<number, number[]> = {};
-  for (const spec of commandsByOpcode) {
-    const logged = loggedReadOf(spec);
-    if (logged !== undefined) (byLevel[logged.level] ??= []).push(logged.opcode - 0x8000);
-  }
-  expect(byLevel).toEqual({
-    4: [1, 4, 11, 15, 26, 68, 69, 74, 75, 303, 304, 308, 309, 343, 344, 409, 432, 433, 454],
-    9: [
-      16, 17, 19, 27, 28, 31, 70, 71, 200, 206, 207, 209, 305, 306, 307, 310, 314, 315, 320, 321, 322, 323, 345, 346,
-      347, 351, 352, 355, 356, 357, 358, 359, 360, 362, 363, 370, 371, 372, 376, 410, 411, 416, 434, 435, 438, 439, 440,
-      441, 442, 446, 455, 456, 457, 467, 470, 471, 472, 481, 484, 485, 486, 487, 490, 492, 494, 497, 561, 563, 620, 624,
-      650, 651, 662, 667, 668, 669, 670, 671, 672, 673, 684, 685, 686, 687, 689, 692,
-    ],
-  });
+test("the logged reads are those that replicas of format level 9 can apply", () => {
+  const opcodes = commandsByOpcode.flatMap((spec) => loggedReadOf(spec)?.opcode ?? []);
+  expect(opcodes.map((opcode) => opcode - 0x8000)).toEqual([
+    1, 4, 11, 15, 16, 17, 19, 26, 27, 28, 31, 68, 69, 70, 71, 74, 75, 200, 206, 207, 209, 303, 304, 305, 306, 307, 308,
+    309, 310, 314, 315, 320, 321, 322, 323, 343, 344, 345, 346, 347, 351, 352, 355, 356, 357, 358, 359, 360, 362, 363,
+    370, 371, 372, 376, 409, 410, 411, 416, 432, 433, 434, 435, 438, 439, 440, 441, 442, 446, 454, 455, 456, 457, 467,
+    470, 471, 472, 481, 484, 485, 486, 487, 490, 492, 494, 497, 561, 563, 620, 624, 650, 651, 662, 667, 668, 669, 670,
+    671, 672, 673, 684, 685, 686, 687, 689, 692,
+  ]);
 });

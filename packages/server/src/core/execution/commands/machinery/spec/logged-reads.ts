@@ -29,7 +29,7 @@ const hasLoggedForm = ({ opcode, flags, family, duration, describesReplica, comm
   (family !== "internal" || duration === "script" || commandsIn !== undefined);
 
 /**
- * Whether a read may go into the log under the rule `logsAnyRead`, alone or in a transaction. That holds for read-only
+ * Whether a read may go into the log, alone or in a transaction. That holds for read-only
  * scripts and for all reads of declared keys, unless they block or describe a replica. Its cost is not judged here,
  * because the limits of a logged read bound that. It also holds for a small transaction of such reads without scripts
  * and watched keys. The number of arguments must fit the command's arity.
@@ -61,8 +61,7 @@ function mayAllBeLogged(commands: TransactionBody): boolean {
 /** Returns the logged form of a command, or undefined if it has none. */
 export function defineLoggedRead(spec: CommandSpec | undefined): CommandSpec | undefined {
   if (spec === undefined || !hasLoggedForm(spec)) return undefined;
-  const level = Math.max(spec.level, firstLevelOf(spec.duration === "lookup" ? "logsReads" : "logsAnyRead"));
-  return { ...spec, opcode: spec.opcode + LOGGED_READ_OPCODES_FROM, level, flags: ["write"] };
+  return { ...spec, opcode: spec.opcode + LOGGED_READ_OPCODES_FROM, flags: ["write"] };
 }
 
 /** `spec` must not be a log operation, whose opcodes are higher still. */
