@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { RespConnection } from "@sherd/client";
+import { RespConnection, RespError } from "@sherd/client";
 import { type ClusterSpec, ProcessCluster, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
@@ -52,7 +52,7 @@ async function recorded(release: Release) {
       const connection = await RespConnection.open({ host: "127.0.0.1", port: cluster.node(name).respPort });
       onTestFinished(() => connection.destroy());
       const reply = await connection.call(command);
-      return typeof reply === "object" && reply !== null && "message" in reply ? reply.message : String(reply);
+      return reply instanceof RespError ? reply.message : Buffer.from(reply as Uint8Array).toString();
     },
     levelIn: (name: string): number => (json(`data/${name}/identity.json`) as { format: number }).format,
   };
@@ -122,7 +122,7 @@ test.each(["0.2.0", "0.7.0"] as const)("the only survivor of %s is opened, and t
   const { cluster, acknowledged, cli, admin, read, call } = await recorded(release);
   cluster.spawn("node-1").ready.catch(() => undefined);
   await expect.poll(async () => (await cli("status")).output).toContain("stop node-2, node-3 and start");
-  const recover = ["recover", "--lost", "node-2", "--lost", "node-3", "--yes"];
+  const recover = ["recover", "--lost", "node-2,node-3", "--yes"];
   const early = await cli("cluster", ...recover);
   expect([early.code, early.output]).toEqual([1, expect.stringContaining("--finish --without NAME")]);
 

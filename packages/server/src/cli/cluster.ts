@@ -63,6 +63,11 @@ async function upgrade(options: UpgradeOptions): Promise<Outcome> {
     (reason) => reason?.includes("has no leader") !== true,
   );
   if (refusal !== undefined) return { ok: false, problem: `Nothing was changed: ${refusal}.`, ...fieldsOf(status) };
+  if (lacksQuorum(status, options.without)) {
+    const recover = `sherd cluster recover --lost ${options.without.join(",")}`;
+    const line = `The data is opened, but the other nodes are no quorum. The upgrade completes after \`${recover}\`.`;
+    return { ok: true, ...fieldsOf(await client.status()), lines: [line] };
+  }
   for await (const _ of polling({ timeoutMs: FINISH_MS_MAX })) {
     status = await client.status();
     // The new coordinator must be able to serve the operator's next command.
@@ -86,6 +91,13 @@ function refuseNewerNodes({ nodes }: ClusterStatus): void {
 
 const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
   groups.every(({ level }) => level === LEVEL_NEWEST) && coordinator !== undefined;
+
+/** Only a cluster of an old level is finished in this state, because its data must be opened before a recovery. */
+const lacksQuorum = ({ groups, coordinator }: ClusterStatus, lost: readonly string[]): boolean =>
+  [...groups, ...(coordinator === undefined ? [] : [coordinator])].some(
+    ({ leader, replicas }) =>
+      leader === undefined && 2 * replicas.filter(({ node }) => lost.includes(node)).length >= replicas.length,
+  );
 
 /** Sends the request to one node, which informs the others. Returns the reason if the node rejects it. */
 async function finish(client: AdminClient, without: readonly string[]): Promise<string | undefined> {
