@@ -3,25 +3,22 @@ import {
   type GroupId,
   groupId,
   LEVEL_1,
-  LEVEL_2,
   LEVEL_3,
   LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
   META_GROUP,
   type NodeId,
   nodeId,
 } from "../../base/index.ts";
 import { encodeLevel, RAISE_LEVEL } from "../../execution/state-machine/index.ts";
-import {
-  type ClusterMap,
-  DirectoryLevels,
-  LEVEL_1_DIRECTORY,
-  NEW_DIRECTORY,
-  type RecordedLevels,
-} from "../cluster/index.ts";
+import { type ClusterMap, DirectoryLevels, NEW_DIRECTORY, type RecordedLevels } from "../cluster/index.ts";
 import type { Replica, Request } from "../replica/index.ts";
+import { Opening } from "./opening.ts";
 import { Upgrade } from "./upgrade.ts";
 
 const GROUPS = [META_GROUP, groupId(1)];
+const markedAt = (level: number): RecordedLevels => ({ directoryLevel: level, minPeerLevel: level, deadNodes: [] });
+const LAST_RELEASE = markedAt(LEVEL_SERVED_MIN);
 const idOf = (name: string): NodeId => nodeId(name.repeat(40));
 
 /** One node of a three-node cluster, as `Upgrade` sees it. The first node leads all groups. */
@@ -32,6 +29,9 @@ class Side {
   readonly raised: Request[] = [];
   readonly replicas: { group: GroupId; leads: boolean; stateMachine: { level: number } }[];
   readonly upgrade: Upgrade;
+  readonly opening: Opening;
+  readonly map: { coordinator?: GroupId; nodes: Map<NodeId, { id: NodeId; name: string }> };
+  isStarted = false;
   leaderless = false;
   nowMs = 0;
 
@@ -40,7 +40,7 @@ class Side {
     this.replicas = GROUPS.map((group) => ({
       group,
       leads: name === "a",
-      stateMachine: { level: LEVEL_1 },
+      stateMachine: { level: recorded.minPeerLevel },
     }));
     const submitWrite = (request: Request): number => this.raised.push(request);
     const replicas = new Map(
@@ -48,6 +48,7 @@ class Side {
     );
     const nodes = new Map(["a", "b", "c"].map((each) => [idOf(each), { id: idOf(each), name: each }]));
     const current = { nodes, shards: [{ group: groupId(1) }] } as unknown as ClusterMap;
+    this.map = current as unknown as Side["map"];
     const dependencies = {
       env: { random32: () => 7, monotonicMs: () => this.nowMs },
       self: idOf(name),
@@ -56,7 +57,14 @@ class Side {
       hints: () => ({ reportedLevelOf: () => LEVEL_1, send: () => undefined }),
       replicas: replicas as unknown as ReadonlyMap<GroupId, Replica>,
     };
-    this.upgrade = new Upgrade(dependencies, new DirectoryLevels(recorded, (next) => this.saved.push(next), newest));
+    const directory = new DirectoryLevels(recorded, (next) => this.saved.push(next), newest);
+    this.upgrade = new Upgrade(dependencies, directory);
+    const hints = { leaderOf: () => (this.leaderless ? undefined : {}), send: () => undefined };
+    const routing = { retry: () => undefined };
+    this.opening = new Opening({ ...dependencies, upgrade: this.upgrade, hints, routing }, directory);
+    this.opening.whenMarked(() => {
+      this.isStarted = true;
+    });
   }
 
   finish(...without: string[]): string | undefined {
@@ -85,7 +93,7 @@ function talk(...sides: Side[]): void {
       to.upgrade.onReport(idOf(from.name), from.upgrade.levels);
     }
   }
-  for (const side of sides) side.upgrade.tick();
+  for (const side of sides) side.opening.runIteration();
 }
 
 test("a new cluster raises its level once all nodes are known to be new, and then refuses older nodes", () => {
@@ -94,7 +102,7 @@ test("a new cluster raises its level once all nodes are known to be new, and the
   expect(a.raised).toEqual([]);
   talk(a, b, c);
   expect(a.raised).toHaveLength(GROUPS.length);
-  a.upgrade.tick();
+  a.upgrade.raiseLevels();
   expect(a.raised).toHaveLength(GROUPS.length);
   expect([b.raised, a.saved]).toEqual([[], []]);
   a.apply();
@@ -137,7 +145,7 @@ test("a new cluster does not wait for a node that has missed the bootstrap", () 
 });
 
 test("existing directories are marked on the operator's command, all before any level is raised", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LAST_RELEASE)) as [Side, Side, Side];
   talk(a, b, c);
   talk(a, b, c);
   expect(a.raised).toEqual([]);
@@ -148,16 +156,17 @@ test("existing directories are marked on the operator's command, all before any 
   expect(a.raised).toEqual([]);
   talk(a, b, c);
   talk(a, b, c);
-  expect(a.raised).toHaveLength(GROUPS.length);
+  // The other groups follow the first.
+  expect(a.raised).toHaveLength(1);
 });
 
 test("the upgrade cannot be finished while a node is old or down, or a shard has no leader", () => {
-  const a = new Side("a", LEVEL_1_DIRECTORY);
-  const b = new Side("b", LEVEL_1_DIRECTORY);
+  const a = new Side("a", LAST_RELEASE);
+  const b = new Side("b", LAST_RELEASE);
   expect(a.finish()).toBe("b cannot be reached: start it, or, if it will never come back, add --without b");
   a.up.add(idOf("b"));
   expect(a.finish()).toBe("b has only just connected: try again");
-  a.upgrade.onReport(idOf("b"), undefined);
+  a.upgrade.onReport(idOf("b"), new Side("b", LAST_RELEASE, LEVEL_SERVED_MIN).upgrade.levels);
   expect(a.finish("c")).toBe("b runs an older version of sherd: restart it with this version");
   talk(a, b);
   expect(a.finish("d")).toBe("no node of the cluster is called d");
@@ -169,23 +178,25 @@ test("the upgrade cannot be finished while a node is old or down, or a shard has
 });
 
 test("the upgrade waits neither for a node declared dead nor for the node that received the command", () => {
-  const [a, b] = ["a", "b"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side];
+  const [a, b] = ["a", "b"].map((name) => new Side(name, LAST_RELEASE)) as [Side, Side];
   talk(a, b);
   expect(b.finish("c")).toBeUndefined();
   talk(a, b);
   const later = new Side("a", a.saved.at(-1) as RecordedLevels);
+  for (const { stateMachine } of later.replicas) stateMachine.level = LEVEL_SERVED_MIN;
   later.upgrade.onReport(idOf("b"), b.upgrade.levels);
-  later.upgrade.tick();
-  expect(later.raised).toHaveLength(GROUPS.length);
+  later.upgrade.raiseLevels();
+  expect(later.raised).toHaveLength(1);
   // Finishing is idempotent, even if the node that was declared dead has returned.
   later.up.add(idOf("b"));
   expect(later.finish()).toBeUndefined();
 });
 
 test("a level in effect in one group is raised in all groups, even if nodes are down", () => {
-  const a = new Side("a", { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_NEWEST, minPeerLevel: LEVEL_NEWEST });
+  const a = new Side("a", markedAt(LEVEL_NEWEST));
+  a.replicas[1]!.stateMachine.level = LEVEL_1;
   (a.replicas[0] as Side["replicas"][0]).stateMachine.level = LEVEL_NEWEST;
-  a.upgrade.tick();
+  a.upgrade.raiseLevels();
   expect(a.raised).toHaveLength(1);
   expect(a.finish()).toBeUndefined();
   a.nowMs = 10_000;
@@ -193,7 +204,7 @@ test("a level in effect in one group is raised in all groups, even if nodes are 
 });
 
 test("a node that went down unmarked may return with an older version", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LAST_RELEASE)) as [Side, Side, Side];
   talk(a, b, c);
   a.upgrade.linkDown(idOf("b"));
   expect(a.finish()).toMatch(/only just connected/);
@@ -217,10 +228,10 @@ test("the newest level has no obstacle in a new cluster; otherwise it waits for 
 });
 
 test("during an upgrade, each obstacle is reported in order", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LEVEL_1_DIRECTORY)) as [Side, Side, Side];
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, LAST_RELEASE)) as [Side, Side, Side];
   talk(a, b);
   a.up.add(idOf("c"));
-  a.upgrade.onReport(idOf("c"), undefined);
+  a.upgrade.onReport(idOf("c"), new Side("c", LAST_RELEASE, LEVEL_SERVED_MIN).upgrade.levels);
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^c runs an older version/);
   a.up.delete(idOf("c"));
   a.upgrade.linkDown(idOf("c"));
@@ -235,42 +246,122 @@ test("during an upgrade, each obstacle is reported in order", () => {
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
 });
 
-const LEVEL_2_DIRECTORY: RecordedLevels = { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 };
+const NEW_OF_LAST_RELEASE: RecordedLevels = { ...NEW_DIRECTORY, directoryLevel: LEVEL_SERVED_MIN };
 
-test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and the newest level only when the operator finishes", () => {
+test("a new cluster with a node of the last release reaches its level by itself, and the newest only when the operator finishes", () => {
   const [a, b] = [new Side("a", NEW_DIRECTORY), new Side("b", NEW_DIRECTORY)];
-  talk(a, b, new Side("c", LEVEL_2_DIRECTORY, LEVEL_2));
-  expect(a.upgrade.obstacleTo(LEVEL_2)).toBeUndefined();
-  expect(a.upgrade.obstacleTo(LEVEL_3)).toMatch(/^c runs an older version/);
+  talk(a, b, new Side("c", NEW_OF_LAST_RELEASE, LEVEL_SERVED_MIN));
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^c runs an older version/);
+  expect(a.upgrade.expectedLevel).toBe(LEVEL_SERVED_MIN);
   expect(a.raised).toHaveLength(GROUPS.length);
-  a.apply(LEVEL_2);
-  const c = new Side("c", LEVEL_2_DIRECTORY);
+  a.apply(LEVEL_SERVED_MIN);
+  const c = new Side("c", NEW_OF_LAST_RELEASE);
   talk(a, b, c);
   talk(a, b, c);
   expect(a.raised).toEqual([]);
   expect(a.finish()).toBeUndefined();
   talk(a, b, c);
   talk(a, b, c);
-  expect(a.raised).toHaveLength(GROUPS.length);
+  // Without a coordinator, only the meta group goes on.
+  expect(a.raised).toHaveLength(1);
   a.apply();
 });
 
 test("a node that an earlier upgrade left out has to be left out again", () => {
-  const recorded = { directoryLevel: LEVEL_3, minPeerLevel: LEVEL_2, deadNodes: [idOf("c")] };
+  const recorded = { ...LAST_RELEASE, directoryLevel: LEVEL_NEWEST, deadNodes: [idOf("c")] };
   const [a, b] = [new Side("a", recorded), new Side("b", recorded)];
-  for (const { stateMachine } of a.replicas) stateMachine.level = LEVEL_2;
+  a.nowMs = 10_000;
   talk(a, b);
   expect(a.raised).toEqual([]);
   expect(a.finish()).toMatch(/^c cannot be reached/);
   expect(a.finish("c")).toBeUndefined();
   talk(a, b);
-  expect(a.raised).toHaveLength(GROUPS.length);
+  expect(a.raised).not.toEqual([]);
 });
 
-test("level 2 in effect on another node is raised here too, even if nodes are down", () => {
-  const [a, b] = [new Side("a", LEVEL_2_DIRECTORY), new Side("b", LEVEL_2_DIRECTORY)];
-  for (const { stateMachine } of b.replicas) stateMachine.level = LEVEL_2;
+const OLD_LEVELS = Array.from({ length: LEVEL_SERVED_MIN - 1 }, (_, at) => at + 1);
+
+test.each(OLD_LEVELS)(
+  "a directory of level %i is marked, and its replicas start, only when all nodes run this release",
+  (level) => {
+    const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, markedAt(level))) as [Side, Side, Side];
+    a.nowMs = 60_000;
+    talk(a, b);
+    expect(a.opening.waitingReason).toContain("stop c and start this version there");
+    talk(a, b, new Side("c", markedAt(level), LEVEL_SERVED_MIN));
+    talk(a, b);
+    expect([a.saved, b.saved, a.isStarted, a.opening.refusal?.kind]).toEqual([[], [], false, "LOADING"]);
+    talk(a, b, c);
+    for (const side of [a, b, c]) expect([side.saved, side.isStarted]).toEqual([[markedAt(LEVEL_NEWEST)], true]);
+    expect(a.opening.waitingReason).toBeUndefined();
+    talk(a, b, c);
+    expect(a.raised).not.toEqual([]);
+    a.apply();
+  },
+);
+
+test("a node that has connected and failed again does not count as present", () => {
+  const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, markedAt(LEVEL_3))) as [Side, Side, Side];
+  talk(a, b);
+  a.up.delete(idOf("b"));
+  talk(a, c);
+  expect(a.saved).toEqual([]);
+});
+
+test("a node that does not know the members yet marks nothing", () => {
+  const a = new Side("a", markedAt(LEVEL_3));
+  a.map.nodes.clear();
+  talk(a);
+  expect(a.saved).toEqual([]);
+});
+
+test("an old cluster opens without the nodes that the operator names, although it has no leaders", () => {
+  const [a, b] = ["a", "b"].map((name) => new Side(name, markedAt(LEVEL_1))) as [Side, Side];
+  b.leaderless = true;
+  talk(a, b);
+  expect(b.finish("c")).toBeUndefined();
+  talk(a, b);
+  talk(a, b);
+  expect([a.isStarted, b.isStarted, a.raised.length]).toEqual([true, true, GROUPS.length]);
+});
+
+test("an opened cluster refuses clients until it has a coordinator, and every group that has a leader is raised", () => {
+  const sides = ["a", "b", "c"].map((name) => new Side(name, markedAt(LEVEL_1)));
+  const [a] = sides as [Side];
+  const state = (): unknown[] => {
+    talk(...sides);
+    return [a.opening.isOpen, a.opening.refusal?.kind];
+  };
+  // The meta group stands in for the coordinator's.
+  a.replicas[0]!.stateMachine.level = LEVEL_NEWEST;
+  a.leaderless = true;
+  expect(state()).toEqual([false, "LOADING"]);
+  a.map.coordinator = groupId(1);
+  expect(state()).toEqual([false, "LOADING"]);
+  a.map.coordinator = META_GROUP;
+  a.leaderless = false;
+  expect(state()).toEqual([false, "LOADING"]);
+  a.leaderless = true;
+  expect(state()).toEqual([true, undefined]);
+});
+
+test.each([
+  ["a new cluster", NEW_DIRECTORY, LEVEL_SERVED_MIN],
+  ["an opened cluster", markedAt(LEVEL_NEWEST), LEVEL_NEWEST],
+])("%s does not wait long for a node that fails before the level is raised", (_, recorded, level) => {
+  const [a, b] = ["a", "b"].map((name) => new Side(name, recorded)) as [Side, Side];
+  for (const { stateMachine } of [...a.replicas, ...b.replicas]) stateMachine.level = LEVEL_1;
+  talk(a, b);
+  expect(a.raised).toEqual([]);
+  a.nowMs = 3_000;
   talk(a, b);
   expect(a.raised).toHaveLength(GROUPS.length);
-  a.apply(LEVEL_2);
+  a.apply(level);
+});
+
+test("new directories in an old cluster raise no level while an old node is missing", () => {
+  const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_DIRECTORY, minPeerLevel: 2 })) as [Side, Side];
+  a.nowMs = 60_000;
+  talk(a, b);
+  expect(a.raised).toEqual([]);
 });
