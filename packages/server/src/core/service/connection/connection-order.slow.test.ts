@@ -6,6 +6,13 @@ import { world } from "./testing/world.ts";
 const manual = { manual: true } as const;
 const row = (value: string) => ({ kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.from(value) }) as const;
 
+/** After READONLY a read is never logged, so it cannot take the path of earlier writes. */
+function withoutLoggedReads(shards = 1) {
+  const it = world({ ...manual, shards });
+  it.client.ask("READONLY");
+  return it;
+}
+
 test("replies are sent in the order of the commands, whatever order the commands complete in", () => {
   const { node, client } = world(manual);
   node.rows.set("a", { kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.from("1") });
@@ -35,7 +42,7 @@ test("all replies of an event-loop iteration are sent in one write", () => {
 });
 
 test("a read waits for the connection's writes in flight to its shard, and a write for its reads", () => {
-  const { node, client } = world(manual);
+  const { node, client } = withoutLoggedReads();
   client.pipeline(["SET", "k", "1"], ["SET", "k", "2"], ["GET", "k"], ["GET", "k"], ["SET", "k", "3"], ["GET", "k"]);
   expect(node.executed).toEqual(["set", "set"]);
   node.answer();
@@ -55,7 +62,7 @@ test("a read waits for the connection's writes in flight to its shard, and a wri
 });
 
 test("another shard, and another connection, do not have to wait", () => {
-  const { node, client, connections } = world({ ...manual, shards: 2 });
+  const { node, client, connections } = withoutLoggedReads(2);
   // "foo" is in slot 12182, "bar" in slot 5061.
   client.pipeline(["SET", "foo", "1"], ["GET", "bar"], ["GET", "foo"], ["GET", "bar"]);
   expect(node.executed).toEqual(["set", "get"]);
@@ -67,7 +74,7 @@ test("for any pipeline and completion order, the order per shard holds and every
   const command = fc.record({ write: fc.boolean(), key: fc.constantFrom("foo", "bar", "baz") });
   fc.assert(
     fc.property(fc.array(command, { maxLength: 30 }), fc.array(fc.nat(), { maxLength: 200 }), (commands, choices) => {
-      const { node, client } = world({ ...manual, shards: 2 });
+      const { node, client } = withoutLoggedReads(2);
       const expected: Shown[] = [];
       const model = new Map<string, string>();
       const wire = commands.map(({ write, key }, n) => {
@@ -123,7 +130,7 @@ test("when the first of two pipelined reads is retried, the second is repeated a
 });
 
 test("a write waits for an earlier read that is repeated; reads of other shards do not", () => {
-  const { node, client } = world({ ...manual, shards: 2 });
+  const { node, client } = withoutLoggedReads(2);
   node.rows.set("foo", row("old"));
   client.pipeline(["GET", "foo"], ["GET", "bar"], ["GET", "foo"], ["SET", "foo", "mine"], ["GET", "foo"]);
   node.waiting[0]!.retried!();

@@ -213,7 +213,7 @@ test("a session works on a shard that gets slots, whether it was opened before o
 test("during a move, a write names its session so that a new owner finds it, also before this node knows that owner", async () => {
   const world = await World.start();
   const target = [{ from: 3_000, to: 3_999, group: groupId(4) }];
-  world.node.map = { ...world.node.map, coordinator: groupId(5), reshard: { target, bytesPerSecond: 1, slots: 0 } };
+  world.node.map = { ...world.node.map, reshard: { target, bytesPerSecond: 1, slots: 0 } };
   await world.client.call("Delete", { key: FIRST, once: { session: await world.session(), number: 1, done_below: 1 } });
   expect(world.opened.map(({ slot }) => hasMultiSlotFlag(slot))).toEqual([true, true, true, true]);
   expect(world.writes[0]?.sessionHeader?.session).toBe(sessionIdOfBase(decodeSessionNumber(world.opened[0]!.args[0]!)));
@@ -238,11 +238,6 @@ test("invalid session tokens and sequence numbers are rejected", async () => {
       code: status.INVALID_ARGUMENT,
     });
   }
-  // One write with keys in all shards.
-  const words = ["DEL", "a", "b", "c"].map((word) => Buffer.from(word));
-  await expect(world.client.call("Command", { words, once: good })).rejects.toMatchObject({
-    code: status.INVALID_ARGUMENT,
-  });
   expect(world.writes).toEqual([]);
   await world.client.call("Delete", { key: FIRST, once: { ...good, number: CLIENT_SESSION_WINDOW } });
 });

@@ -188,7 +188,9 @@ export class FakeNode implements NodeApi {
     this.manual = options.manual ?? false;
     this.mapIsCurrent = options.mapIsCurrent ?? true;
     this.map = { ...mapOf(nodes, options.shards ?? 1), users: options.users };
-    this.map = { ...this.map, coordinator: groupId(this.map.shards.length + 1) };
+    // The fake shards cannot observe keys, which an atomic read of several shards needs.
+    const settings = { atomicMultiKeyCommands: false };
+    this.map = { ...this.map, coordinator: groupId(this.map.shards.length + 1), settings };
     this.#scripts = testScripts().scripts;
     const rows = this.rows;
     const version = (): number => this.#version;
@@ -479,7 +481,7 @@ export class FakeNode implements NodeApi {
   }
 
   readonly archive = undefined as never;
-  readonly recovery = undefined as never;
+  readonly recovery = { mustOpenFirst: false } as NodeApi["recovery"];
   readonly retryCommand = undefined as never;
   readonly skipCommand = undefined as never;
   ownerChanges = 0;
