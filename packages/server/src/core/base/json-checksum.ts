@@ -1,6 +1,6 @@
 /**
  * A checksum for a small file that holds one JSON object. A file with blocks of two versions can still be valid JSON, as
- * after a lost write. The checksum is the object's last member, which older releases ignore.
+ * after a lost write. The checksum is the object's last member.
  */
 import { crc32 } from "./crc32.ts";
 import { latin1, utf8, utf8Bytes } from "./text.ts";

@@ -17,7 +17,6 @@ export interface LargeRequestLimits {
 }
 
 export const LARGE_REQUEST_LIMITS: LargeRequestLimits = {
-  // No command of format levels 1 and 2 is large.
   wholeBytesMax: ONE_ENTRY_COMMAND_BYTES_MAX,
   partBytes: 1 * MIB,
   extraMs: 60_000,

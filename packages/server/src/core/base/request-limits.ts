@@ -1,4 +1,4 @@
-import { LEVEL_2, LEVEL_NEWEST, LEVELS, type Level } from "./level.ts";
+import { LEVEL_NEWEST, LEVELS, type Level } from "./level.ts";
 import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, ONE_ENTRY_COMMAND_BYTES_MAX, PATTERN_BYTES_MAX } from "./limits.ts";
 import { NEWEST_RULES, type Rules, rulesAt } from "./rules.ts";
 import { KIB, MIB } from "./units.ts";

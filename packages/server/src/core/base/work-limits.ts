@@ -25,16 +25,13 @@ export const LCS_CELL_WORK_BYTES = 16;
 // --- Writes
 /**
  * The maximum estimated cost of the commands in one entry. The estimate covers the values that the commands read and
- * create, and the additional work of transactions. At format level 1, all those values are in memory together while the
- * entry is applied.
+ * create, and the additional work of transactions.
  *
  * Every replica applies the entry, and applies it again after a restart. An entry that exhausted memory or blocked a
  * node for an election timeout would therefore take its shard down permanently. The limit corresponds to 0.1 to 0.4 s.
  *
- * The leader makes the estimate when it builds the entry. At format level 1 it assumes the worst case: a row of unknown
- * size counts as a maximum-size value, so an entry holds 32 commands on such rows, which is the size of one batched
- * engine read. Later levels load rows command by command, and count such a row as empty. A single command may exceed
- * the limit, and then gets its own entry.
+ * The leader makes the estimate when it builds the entry. It counts a row of unknown size as empty, because a replica
+ * loads rows command by command. A single command may exceed the limit, and then gets its own entry.
  */
 export const ENTRY_COST_MAX: number = 256 * MIB;
 /**
@@ -43,8 +40,5 @@ export const ENTRY_COST_MAX: number = 256 * MIB;
  *
  * The limit bounds the backlog to seconds of work. An entry in the log must be applied before any later request, even
  * if its clients have given up, whereas a write that has not been proposed can still be rejected in time.
- *
- * At format level 1, the limit allows 256 commands on rows of unknown size. That is enough to keep the leader busy,
- * because reading their rows takes longer than replicating the next entry.
  */
 export const INFLIGHT_COST_MAX: number = 8 * ENTRY_COST_MAX;

@@ -59,10 +59,7 @@ export {
 } from "./families/keys/whole-keyspace.ts";
 export { restrictedScript, scripts, unwrapRestrictedScript } from "./families/scripting/eval.ts";
 export {
-  functionDump,
-  functionStats,
   functions,
-  LIBRARY_NOT_FOUND,
   RestoredLibraries,
   repetitionArgument,
 } from "./families/scripting/functions.ts";

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_3, LEVEL_4, latin1Bytes, slot } from "../../base/index.ts";
-import { type CommandSpec, commandByName, levelOf } from "./index.ts";
+import { LEVEL_3, LEVEL_4 } from "../../base/index.ts";
 import { Rows, shown } from "./testing/rows.ts";
 import type { Reply } from "./types.ts";
 

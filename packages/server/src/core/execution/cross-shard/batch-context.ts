@@ -6,7 +6,6 @@ import {
   type GroupId,
   hashSlotOf,
   type Level,
-  rulesAt,
   type Slot,
 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";

@@ -1,4 +1,4 @@
-import { type GroupId, groupId, type Index, index, latin1, META_GROUP, rulesAt, SherdError } from "../../base/index.ts";
+import { type GroupId, groupId, type Index, index, latin1 } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
 import {
   AsyncReply,
@@ -7,14 +7,12 @@ import {
   NOT_AN_INTEGER,
   type NodeHandler,
   type NodeHandlers,
-  noEffectError,
   OK,
   type Reply,
   SYNTAX_ERROR,
   word,
 } from "../../execution/commands/index.ts";
 import { type NodeApi, TIME_WITHDRAWN } from "../../node/index.ts";
-import { coordinatorOf } from "../../replication/cluster/index.ts";
 import type { Caller } from "./sources.ts";
 
 const NAME_BYTES_MAX = 64;

@@ -1,4 +1,4 @@
-import { latin1, META_GROUP, NODES_MAX, SherdError, utf8, utf8Bytes } from "../../base/index.ts";
+import { latin1, NODES_MAX, utf8, utf8Bytes } from "../../base/index.ts";
 import { AsyncReply, bulkText, err, type NodeHandlers, OK, type Reply } from "../../execution/commands/index.ts";
 import type { ChangeMembers, NodeApi } from "../../node/index.ts";
 import {

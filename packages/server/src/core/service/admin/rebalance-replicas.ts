@@ -1,5 +1,4 @@
-import { META_GROUP, SherdError } from "../../base/index.ts";
-import { AsyncReply, array, err, integer, OK, type Reply, SYNTAX_ERROR, word } from "../../execution/commands/index.ts";
+import { AsyncReply, array, integer, OK, type Reply, SYNTAX_ERROR, word } from "../../execution/commands/index.ts";
 import type { ChangeMembers, NodeApi } from "../../node/index.ts";
 import { planCopysets, stayingNodesOf } from "../../replication/cluster/index.ts";
 

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { rulesAt } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
 import { world } from "./testing/world.ts";
 

@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId, isLargeRequest, type Rules } from "../../base/index.ts";
+import { coverageProbe, type GroupId, isLargeRequest } from "../../base/index.ts";
 import { mayBeLogged, mayBeLong } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";

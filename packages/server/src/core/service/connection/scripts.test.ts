@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { LEVEL_6, requestLimitsAt } from "../../base/index.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, testServerInfo } from "./testing/fake-client.ts";
 import { FakeNode } from "./testing/fake-node.ts";

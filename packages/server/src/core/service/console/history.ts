@@ -36,13 +36,13 @@ export interface MinuteCounts extends Readonly<Partial<OrderCounts>> {
   readonly requests: number;
   /** The requests that this node has run as the coordinator, and its clients' atomic reads of several shards. */
   readonly crossShard: number;
-  /** The requests with keys in several slots that this node has run as a leader. Older releases lack it. */
+  /** The requests with keys in several slots that this node has run as a leader. */
   readonly multiSlot?: number | undefined;
-  /** The requests that have joined others at the coordinator under `ordered-pipelines no`. Older releases lack it. */
+  /** The requests that have joined others at the coordinator under `ordered-pipelines no`. */
   readonly joined?: number;
-  /** The requests that have waited instead, because the coordinator was saturated. Older releases lack it. */
+  /** The requests that have waited instead, because the coordinator was saturated. */
   readonly saturatedStalls?: number;
-  /** `PathCounts` explains this. Nodes before 0.9.0 lack it, and the fields of `OrderCounts`. */
+  /** `PathCounts` explains this. */
   readonly splittableRounds?: number;
 }
 

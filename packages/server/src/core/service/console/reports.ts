@@ -23,12 +23,11 @@ export interface StatusReport extends NodeStatus {
   readonly version: string;
   readonly uptimeMs: number;
   readonly clients: number;
-  /** 100 is one core. Nodes before 0.4.0 report neither this nor their memory. */
+  /** 100 is one core. */
   readonly cpuPercent?: number | undefined;
   readonly residentBytes?: number;
   readonly usage?: readonly ShardUsage[] | undefined;
   readonly minutes?: readonly MinuteCounts[];
-  /** Nodes before 0.10.0 do not report this. */
   readonly proxies?: ProxyList;
 }
 

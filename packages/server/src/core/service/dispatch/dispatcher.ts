@@ -25,7 +25,6 @@ import {
 } from "../../execution/commands/index.ts";
 import { NO_PIPELINE, PIPELINE_ID_MAX } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
-import { coordinatorOf } from "../../replication/cluster/index.ts";
 import {
   BlockedClients,
   executeOrCoordinate,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { latin1Bytes, requestLimitsAt } from "../../base/index.ts";
+import { latin1Bytes } from "../../base/index.ts";
 import { indexCatalog, noEffectError, ONE } from "../../execution/commands/index.ts";
 import { CLEAR_KEYS, encodeSearchProgress, SEARCH } from "../../execution/state-machine/index.ts";
 import { parseSearchOptions } from "../../search/index.ts";

@@ -1,5 +1,5 @@
 import { parseAggregateOptions } from "../../aggregation/index.ts";
-import { latin1, latin1Bytes, SherdError, u32At } from "../../base/index.ts";
+import { latin1, latin1Bytes, u32At } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import { SlicedTasks } from "../../execution/admission/index.ts";
 import {

@@ -29,7 +29,6 @@ import {
 } from "../../execution/commands/index.ts";
 import { NO_POLL_ID } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { recordCoordinatedWrite } from "./coordination.ts";
 import { PopProbe } from "./pop-probe.ts";
 import { checkReadOnly } from "./read-only.ts";

@@ -14,13 +14,13 @@ import {
   type Reply,
   wholeKeyspace,
 } from "../../execution/commands/index.ts";
-import { CLEAR_KEYS, SWAP } from "../../execution/state-machine/index.ts";
+import { CLEAR_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { combinedError } from "./combined-error.ts";
 import { recordCoordinatedWrite } from "./coordination.ts";
 import { slotsToClear } from "./listing.ts";
 import type { ShardOperations } from "./shard-operations.ts";
-import { type KeyspaceClient, NO_MAP, oneSlotPerShard, slotsInScope } from "./shards.ts";
+import { type KeyspaceClient, NO_MAP, oneSlotPerShard } from "./shards.ts";
 
 /** Runs the command on the coordinator, which changes all shards atomically. */
 function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): AsyncReply {
@@ -77,7 +77,7 @@ export function clearKeys(
   const shards = oneSlotPerShard(slotsToClear(client, node));
   // For CLEAR_KEYS, the multi-slot flag means that the shard clears only the database of the slot.
   if (!allDatabases) for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
-  operations.send(client, CLEAR_KEYS, [], shards, (replies) => {
+  operations.send(client, shards, (replies) => {
     const advice = "Send the command again to clear all shards.";
     const failure = combinedError(CLEAR_KEYS, replies, "some shards are empty", advice);
     const hasIndexes = [...replies.values()].some(({ type }) => type === "integer");

@@ -4,16 +4,7 @@
  * them, and CLOSE releases them.
  */
 
-import {
-  DATABASES,
-  databasesIn,
-  type GroupId,
-  latin1,
-  NO_DATABASES,
-  SherdError,
-  SLOT_COUNT,
-  slot,
-} from "../../base/index.ts";
+import { DATABASES, databasesIn, type GroupId, latin1, NO_DATABASES, SLOT_COUNT, slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,

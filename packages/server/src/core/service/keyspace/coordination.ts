@@ -1,7 +1,7 @@
 import type { GroupId } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { clusterSettingsOf, coordinatorOf } from "../../replication/cluster/index.ts";
-import type { KeyScope, KeyspaceClient } from "./shards.ts";
+import type { KeyspaceClient } from "./shards.ts";
 
 /** Whether the client's MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic across shards, or only in each shard. */
 export const isAtomicFor = ({ atomicMultiKeyCommands }: KeyspaceClient, { map }: Pick<NodeApi, "map">): boolean =>

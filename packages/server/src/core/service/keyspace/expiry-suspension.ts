@@ -1,8 +1,7 @@
-import { rulesAt, SherdError, slot } from "../../base/index.ts";
+import { slot } from "../../base/index.ts";
 import {
   AsyncReply,
   type CommandSpec,
-  err,
   type NodeHandler,
   type NodeHandlers,
   type Reply,

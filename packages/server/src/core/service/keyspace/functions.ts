@@ -1,18 +1,11 @@
 import { NEWEST_RULES, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
-  array,
   type CommandSpec,
-  err,
-  functionDump,
-  functionStats,
   functions,
   isWrite,
-  LIBRARY_NOT_FOUND,
-  Libraries,
   type NodeHandler,
   type NodeHandlers,
-  OK,
   type Reply,
   repetitionArgument,
 } from "../../execution/commands/index.ts";

@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import {
   ALL_SLOTS,
   groupId,
-  hasMultiSlotFlag,
   type Level,
   REQUEST_LIMITS,
   requestLimitsAt,

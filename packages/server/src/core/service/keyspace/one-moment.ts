@@ -24,7 +24,6 @@ import {
   type ViewRequest,
 } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { coordinatorOf } from "../../replication/cluster/index.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
 /** A command begins again after a change of leader, but only this often. */

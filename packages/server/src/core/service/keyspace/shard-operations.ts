@@ -1,5 +1,6 @@
 import { coverageProbe, type GroupId, LEADER_WAIT_MS, type Slot } from "../../base/index.ts";
-import { type CommandSpec, needsCoordinator, noEffectError, type Reply } from "../../execution/commands/index.ts";
+import { needsCoordinator, noEffectError, type Reply } from "../../execution/commands/index.ts";
+import { CLEAR_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
@@ -9,8 +10,8 @@ const STILL_LOCKED = noEffectError(
 );
 
 /**
- * Sends the internal commands of FLUSHALL, FLUSHDB and SWAPDB to shards. A shard rejects them while a cross-shard
- * transaction holds locks there. They are then retried on each tick, for at most LEADER_WAIT_MS.
+ * Sends the internal command of FLUSHALL and FLUSHDB on the cluster port to shards. A shard rejects it while a
+ * cross-shard transaction holds locks there. It is then retried on each tick, for at most LEADER_WAIT_MS.
  */
 export class ShardOperations {
   readonly #node: NodeApi;
@@ -30,15 +31,13 @@ export class ShardOperations {
   /** Sends the operation to all these shards concurrently, and calls `done` when all have replied. */
   send(
     client: KeyspaceClient,
-    spec: CommandSpec,
-    args: readonly Uint8Array[],
     shards: ReadonlyMap<GroupId, Slot>,
     done: (replies: ReadonlyMap<GroupId, Reply>) => void,
   ): void {
     const untilMs = this.#node.nowMs + LEADER_WAIT_MS;
     const replies = new Map<GroupId, Reply>();
     const attempt = (group: GroupId, slot: Slot): void =>
-      sendToShard(client, this.#node, spec, slot, args, (reply) => {
+      sendToShard(client, this.#node, CLEAR_KEYS, slot, [], (reply) => {
         if (needsCoordinator(reply) && this.#node.nowMs < untilMs) {
           coverageProbe("keyspace: clear or swap waits for locks");
           this.#retries.push(() => attempt(group, slot));

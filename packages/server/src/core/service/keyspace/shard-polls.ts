@@ -1,6 +1,6 @@
 import { type Slot, withDatabaseNumber } from "../../base/index.ts";
 import type { BlockingRequest, Reply } from "../../execution/commands/index.ts";
-import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, NO_POLL_ID } from "../../execution/state-machine/index.ts";
+import { decodeKeyOffer, encodeKeyWait, KEY_WAIT } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { keysByShard, type ShardKeys } from "./keys-by-shard.ts";
 import type { KeyspaceClient } from "./shards.ts";

@@ -1,4 +1,4 @@
-import { coverageProbe, rulesAt, type Slot } from "../../../base/index.ts";
+import { coverageProbe, type Slot } from "../../../base/index.ts";
 import type { RowMetadata } from "../../../storage/store/index.ts";
 import { abortCommand, EVICTS, integer, type Reply } from "../../commands/index.ts";
 import { Candidates } from "../eviction/candidates.ts";

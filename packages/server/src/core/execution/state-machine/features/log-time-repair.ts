@@ -1,4 +1,4 @@
-import { latin1Bytes, rulesAt } from "../../../base/index.ts";
+import { latin1Bytes } from "../../../base/index.ts";
 import type { Expiry, ExpiryKind } from "../../../storage/store/index.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { LOWER_TIME } from "../internal-commands.ts";

@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { firstLevelOf, LEVEL_1, latin1Bytes, slot } from "../../../base/index.ts";
-import { commandByName, levelOf, TransactionEncoder, transactions } from "../../commands/index.ts";
 import { Entries, Replica } from "../testing/replica.ts";
 
 const ELEMENT = "x".repeat(1_000);

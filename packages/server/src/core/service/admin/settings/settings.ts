@@ -1,11 +1,6 @@
 import { assert, type Glob } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
-import {
-  type ClusterSettings,
-  EVENT_CLASSES,
-  type ParameterValues,
-  parseClusterSetting,
-} from "../../../replication/cluster/index.ts";
+import { type ClusterSettings, type ParameterValues, parseClusterSetting } from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
 import { fixedSettings } from "./fixed-settings.ts";
 import { inertSettings } from "./inert-settings.ts";

@@ -1,6 +1,6 @@
 import { bulkText, err, OK, type Reply, SYNTAX_ERROR, word } from "../../../execution/commands/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
-import { clusterSettingsOf, coordinatorOf } from "../../../replication/cluster/index.ts";
+import { clusterSettingsOf } from "../../../replication/cluster/index.ts";
 import type { Client } from "../state/index.ts";
 
 /** The settings of the cluster that a connection can override, by their names in CONFIG SET. */

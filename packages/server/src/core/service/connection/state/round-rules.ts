@@ -1,4 +1,3 @@
-import type { Rule } from "../../../base/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
 import { coordinatorOf } from "../../../replication/cluster/index.ts";
 

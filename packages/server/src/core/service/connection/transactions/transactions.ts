@@ -1,4 +1,4 @@
-import { assert, handlingWorkOf, LEVEL_NEWEST, SherdError, withDatabaseNumber } from "../../../base/index.ts";
+import { assert, handlingWorkOf, LEVEL_NEWEST, withDatabaseNumber } from "../../../base/index.ts";
 import {
   AsyncReply,
   arityFits,
@@ -9,7 +9,6 @@ import {
   errorReply,
   findSubcommand,
   isWrite,
-  noEffectError,
   OK,
   proxyCommands,
   type Reply,

@@ -22,7 +22,6 @@ import {
   needsCoordinator,
   OK,
   type Reply,
-  type ShardOf,
   slotOfKey,
   transactions,
   type Watched,

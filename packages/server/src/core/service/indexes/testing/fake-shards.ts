@@ -81,7 +81,7 @@ export class FakeShards {
 
 /** A fake node with the index `i`, and the documents `d:0` and so on, each with its number as its value. */
 export function indexedWorld(documents: number, options: FakeNodeOptions = {}): World & { shards: FakeShards } {
-  const result = world({ shards: 3, coordinator: true, ...options });
+  const result = world({ shards: 3, ...options });
   const { node, client } = result;
   const shards = new FakeShards(node);
   node.manual = false;

@@ -4,7 +4,6 @@ import {
   databaseSetOf,
   databasesIn,
   EVERY_DATABASE,
-  rulesAt,
   type Slot,
 } from "../../../../base/index.ts";
 import { parseInt64 } from "../../machinery/arguments/integer-text.ts";

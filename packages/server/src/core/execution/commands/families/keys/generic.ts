@@ -1,4 +1,4 @@
-import { bytesEqual, databaseOf, firstLevelOf, LEVEL_1, type Slot } from "../../../../base/index.ts";
+import { bytesEqual, databaseOf, type Slot } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { newRow } from "../../../../storage/store/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";

@@ -18,7 +18,7 @@ import {
 
 type Args = readonly Uint8Array[];
 
-export const LIBRARY_NOT_FOUND: ErrorReply = err("Library not found");
+const LIBRARY_NOT_FOUND: ErrorReply = err("Library not found");
 const BAD_FLUSH = err("FUNCTION FLUSH only supports SYNC|ASYNC option");
 const BAD_PAYLOAD = err("DUMP payload version or checksum are wrong");
 const BAD_POLICY = err("Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
@@ -234,7 +234,7 @@ function list(libraries: Libraries, args: Args, context: CommandContext): Reply 
 }
 
 /** The reply of FUNCTION STATS. A node answers nothing while it runs a function, so it never reports one. */
-export const functionStats = ({ all, functionCount }: Libraries): Reply =>
+const functionStats = ({ all, functionCount }: Libraries): Reply =>
   mapOf([
     ["running_script", NIL],
     [
@@ -252,7 +252,7 @@ export const functionStats = ({ all, functionCount }: Libraries): Reply =>
   ]);
 
 /** The reply of FUNCTION DUMP. */
-export const functionDump = ({ all }: Libraries): Reply => bulk(encodeFunctions(all.map(({ code }) => code)));
+const functionDump = ({ all }: Libraries): Reply => bulk(encodeFunctions(all.map(({ code }) => code)));
 
 const define = (fields: Omit<InternalCommand, "level" | "keys">): CommandSpec =>
   defineInternalCommand({ ...fields, level: 3, keys: NO_KEYS, keysIn: () => [] });

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, rulesAt } from "../../../../base/index.ts";
+import { ByteReader, ByteWriter } from "../../../../base/index.ts";
 import { err, errorReply, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array, integer } from "../../machinery/replies/replies.ts";
 import type { WriteFence } from "../../machinery/runtime/row-access.ts";

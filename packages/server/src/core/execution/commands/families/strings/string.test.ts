@@ -5,13 +5,10 @@ import {
   LEVEL_2_VALUE_BYTES_MAX,
   LEVEL_3,
   latin1Bytes,
-  ONE_ENTRY_REQUEST_LIMITS,
-  REQUEST_LIMITS,
   STRING_BYTES_MAX,
-  slot,
 } from "../../../../base/index.ts";
 import type { RowKind } from "../../../../storage/store/index.ts";
-import { ABORTED, type CommandSpec, commandByName, levelOf, type Reply, validateCommand } from "../../index.ts";
+import { ABORTED, type CommandSpec, commandByName, type Reply, validateCommand } from "../../index.ts";
 import { Rows } from "../../testing/rows.ts";
 
 const NOW_MS = 1_700_000_000_000;

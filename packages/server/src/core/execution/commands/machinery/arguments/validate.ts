@@ -8,7 +8,7 @@ import {
   hashSlotOf,
   KEY_BYTES_MAX,
   LEVEL_NEWEST,
-  LEVELS,
+  LEVEL_SERVED_MIN,
   type Level,
   type RequestLimits,
   requestLimitsAt,
@@ -137,7 +137,7 @@ function slotOfKeys(
 
 /**
  * Runs the command's own argument check with the rules of `level`, and returns its error, if any. Without `level`, it
- * accepts whatever the rules of any level accept.
+ * accepts whatever the rules of a served level accept.
  *
  * `limits` are the request limits of the cluster. During an upgrade they have the rules of a lower level, which must
  * then accept the arguments too.
@@ -155,8 +155,7 @@ export function checkArguments(
   if (clusterError !== undefined) return clusterError;
   const error = check(args, rules);
   if (error === undefined || level !== undefined) return error;
-  for (const other of LEVELS) if (check(args, rulesAt(other)) === undefined) return undefined;
-  return error;
+  return check(args, rulesAt(LEVEL_SERVED_MIN)) === undefined ? undefined : error;
 }
 
 /**
@@ -164,7 +163,7 @@ export function checkArguments(
  * shard. Returns the slot of the first key, or the error to reply with.
  *
  * For a command from a client, pass the newest format level as `level`. Omit it for a forwarded command, so that
- * everything is accepted that a node of any release may have validated.
+ * everything is accepted that a node of the last release may have validated.
  */
 export function validateCommand(
   spec: CommandSpec,

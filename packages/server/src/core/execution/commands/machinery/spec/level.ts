@@ -1,20 +1,6 @@
-import {
-  databaseOf,
-  firstLevelOf,
-  hasMultiSlotFlag,
-  isLargeRequest,
-  LARGE_REQUEST_LIMITS,
-  LEVEL_1,
-  LEVEL_NEWEST,
-  LEVEL_SERVED_MIN,
-  type Level,
-  ONE_ENTRY_REQUEST_LIMITS,
-  rulesAt,
-  type Slot,
-} from "../../../../base/index.ts";
+import { firstLevelOf, LEVEL_1, LEVEL_NEWEST, LEVEL_SERVED_MIN, type Level, rulesAt } from "../../../../base/index.ts";
 import type { CommandSpec } from "../../types.ts";
-import { isSplittableTransaction, watchedCountOf } from "../arguments/transaction-format.ts";
-import { declaredKeysOf, exceedsKeyLimit, keysOf } from "../arguments/validate.ts";
+import { isSplittableTransaction } from "../arguments/transaction-format.ts";
 
 /** Returns the lowest served format level at which a log entry may contain the command, including any commands inside it. */
 export function levelOf(spec: CommandSpec, args: readonly Uint8Array[]): Level {

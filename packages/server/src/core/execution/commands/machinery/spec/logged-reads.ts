@@ -3,7 +3,7 @@
  * (docs/inside/reads.md). To routing, sessions and the log it is a write with an opcode of its own.
  */
 
-import { firstLevelOf, NEWEST_RULES } from "../../../../base/index.ts";
+import { NEWEST_RULES } from "../../../../base/index.ts";
 import type { CommandSpec, TransactionBody } from "../../types.ts";
 import { watchedCountOf } from "../arguments/transaction-format.ts";
 
