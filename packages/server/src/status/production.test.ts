@@ -45,9 +45,9 @@ const ITEMS: Record<MissingKind, { missing: [string, Change][]; present: [string
     missing: [
       ["Run `sherd backup`", { all: NO_BACKUP }],
       ["no restorable time yet", { all: NO_BACKUP, report: { restorableToMs: 0 } }],
-      ["27 hours old", { all: { backupAgeMs: 27 * HOUR_MS } }],
+      ["1 day 3 hours old", { all: { backupAgeMs: 27 * HOUR_MS } }],
       ["6 minutes behind", { all: { archiveAgeMs: 360_000 } }],
-      ["3 days old", { all: { backupAgeMs: 80 * HOUR_MS }, report: { restorableToMs: 1 } }],
+      ["3 days 8 hours old", { all: { backupAgeMs: 80 * HOUR_MS }, report: { restorableToMs: 1 } }],
     ],
     present: [
       ["yesterday's backup, known to one node", { all: NO_BACKUP, second: { backupAgeMs: 25 * HOUR_MS } }],

@@ -1,4 +1,5 @@
 /** Tells from the nodes' reports what a cluster lacks for production. */
+import prettyMs from "pretty-ms";
 import type { NodeId } from "../core/base/index.ts";
 import type { NodeStatus, SetupStatus } from "../core/node/index.ts";
 import type { ClusterMap } from "../core/replication/cluster/index.ts";
@@ -93,11 +94,7 @@ function missingBackup({ nodes, reports }: Evidence): SetupNote | undefined {
   return { text: "A backup.", advice: "Run `sherd backup` daily, or with `--follow` (docs/guide/backup.md)." };
 }
 
-function describeAge(ageMs: number): string {
-  const hours = Math.floor(ageMs / HOUR_MS);
-  if (hours < 2) return `${Math.floor(ageMs / MINUTE_MS)} minutes`;
-  return hours < 48 ? `${hours} hours` : `${Math.floor(hours / 24)} days`;
-}
+const describeAge = (ageMs: number): string => prettyMs(ageMs, { verbose: true, unitCount: 2, hideSeconds: true });
 
 function missingBegun({ nodes }: Evidence): SetupNote | undefined {
   const lacking = nodes.filter(({ clusterFile }) => clusterFile === "not-begun" || clusterFile === "unreadable");

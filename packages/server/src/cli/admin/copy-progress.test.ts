@@ -39,10 +39,10 @@ test("each phase has its line, and a waiting copy names the one ahead of it", ()
     ),
   ].flatMap(({ copies }) => copyLines(copies));
   expect(lines).toEqual([
-    "Copy of shard 2 from node-2 to node-3: 100 MiB of about 900 MiB at 20 MiB/s, 40 s left.",
+    "Copy of shard 2 from node-2 to node-3: 100 MiB of about 900 MiB at 20 MiB/s, 40s left.",
     "Copy of shard 1 from node-1 to node-3: waiting, because node-3 is receiving shard 2.",
     "Copy of shard 1 from node-1 to node-3: interrupted at 100 MiB of about 900 MiB, because the receiver stopped answering.",
-    "Copy of shard 2 from node-2 to node-3: catching up from the log, 9,000 entries behind, 3 s left.",
+    "Copy of shard 2 from node-2 to node-3: catching up from the log, 9,000 entries behind, 3s left.",
   ]);
 });
 

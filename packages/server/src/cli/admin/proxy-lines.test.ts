@@ -27,9 +27,9 @@ test("the table has the newest report of each proxy, as plain text", () => {
   const lists = [{ list: first, omitted: 0 }, { list: second, omitted: 0 }, undefined];
   expect(proxyLines(summarizeProxies(lists))).toEqual([
     "PROXY  ADDRESS   LISTENS ON      VERSION  CLIENTS  TIMED OUT          HEARD FROM",
-    "web    10.0.0.7  127.0.0.1:6379  0.10.0   1,200    3, last 4 min ago  now",
-    "?      10.0.0.9  ?               unknown  ?        ?                  2 s ago",
-    "jobs   10.0.0.7  127.0.0.1:6379  0.10.0   -        0                  45 s ago, GONE",
+    "web    10.0.0.7  127.0.0.1:6379  0.10.0   1,200    3, last 4m 1s ago  now",
+    "?      10.0.0.9  ?               unknown  ?        ?                  2s ago",
+    "jobs   10.0.0.7  127.0.0.1:6379  0.10.0   -        0                  45s ago, GONE",
     "?[2J   10.0.0.7  127.0.0.1:6379  0.10.0   4        0                  now",
     "Proxies may be missing, because a node has not replied.",
     expect.stringContaining("Raise their timeouts"),

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
+import ms from "ms";
 import { SherdError } from "../../core/base/index.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import {
@@ -118,15 +119,13 @@ async function heal(client: AdminClient, replaceAfter: number | "off"): Promise<
   return { ok: true, replaceAfterSeconds: replaceAfter === "off" ? null : replaceAfter, lines: [message] };
 }
 
-const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
-
 function parseDuration(text: string): number | "off" {
   if (text === "off") return text;
-  const [, count, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-  if (count === undefined || unit === undefined) {
+  // The library would take a bare number for milliseconds, and 1M for a minute.
+  if (!/^\d{1,6}[smhd]$/.test(text)) {
     throw new InvalidArgumentError("Expected a number with a unit, such as 90s, 30m, 2h or 1d, or off.");
   }
-  return Number(count) * (SECONDS_OF[unit] as number);
+  return ms(text as ms.StringValue) / 1_000;
 }
 
 export const NO_NODE = { refusal: "no node of the cluster answers. See `sherd status`" };

@@ -1,10 +1,9 @@
+import prettyMs from "pretty-ms";
 import type { ReshardSummary } from "../../status/reshard-summary.ts";
 import { describeRange, describeSize, formatNumber } from "../../terminal/output.ts";
 
-export function describeDuration(seconds: number): string {
-  if (seconds < 120) return `${Math.ceil(seconds)} s`;
-  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3_600).toFixed(1)} h`;
-}
+export const describeDuration = (seconds: number): string =>
+  prettyMs(Math.max(1, Math.ceil(seconds)) * 1_000, { unitCount: 2 });
 
 /** Without a measured rate, the time that is left is the one that the rate limit allows. */
 export function describeProgress(reshard: ReshardSummary, measuredBytesPerSecond?: number): string {
