@@ -23,8 +23,15 @@ export const TEMP_SUFFIX = ".new";
  * Atomically replaces a small file. After a crash the file has either its old or its new content, because the temporary
  * file is synced before the rename, and the directory is synced before this function returns.
  */
-export function writeFileDurably(path: string, text: string, fs: FileSystem = nodeFs, mode = 0o644): void {
-  const beside = path + TEMP_SUFFIX;
+export function writeFileDurably(
+  path: string,
+  text: string,
+  {
+    fs = nodeFs,
+    mode = 0o644,
+    beside = path + TEMP_SUFFIX,
+  }: { readonly fs?: FileSystem; readonly mode?: number; readonly beside?: string } = {},
+): void {
   const file = fs.openSync(beside, "w", mode);
   try {
     const bytes = Buffer.from(text);
@@ -37,7 +44,7 @@ export function writeFileDurably(path: string, text: string, fs: FileSystem = no
 }
 
 /** Like `writeFileDurably`, for a file that only its owner may read. */
-export const writePrivateFile = (path: string, text: string): void => writeFileDurably(path, text, nodeFs, 0o600);
+export const writePrivateFile = (path: string, text: string): void => writeFileDurably(path, text, { mode: 0o600 });
 
 /** Renames an already synced file within its directory, and syncs the directory. */
 export function renameDurably(from: string, to: string, fs: FileSystem = nodeFs): void {

@@ -205,12 +205,12 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
 
 /** The identity is durable when this function returns. */
 export function writeIdentity(path: string, { levels, starts, ...identity }: Identity, fs: FileSystem = nodeFs): void {
-  if (skipsSyncs()) return writeFileDurably(dataPaths(path).identity, TEMPORARY_IDENTITY, fs);
+  if (skipsSyncs()) return writeFileDurably(dataPaths(path).identity, TEMPORARY_IDENTITY, { fs });
   const { directoryLevel: format, minPeerLevel: least, deadNodes: without, createdLevel: created } = levels;
   // Keep the layout of release 0.1.0 for as long as that release may open the directory.
   const levelFields = format === LEVEL_1 ? { format } : { format, least, without, created, starts };
   const json = { ...levelFields, ...identity, plan: clusterMapToJson(identity.plan) };
-  writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
+  writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, { fs });
 }
 
 /** Reads the identity of a data directory without counting a start. */

@@ -1,8 +1,7 @@
 /** Writes files that only their owner can read. Each appears whole or not at all, and is synced. */
-import { randomBytes } from "node:crypto";
-import { chmodSync, existsSync, linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncDirectory } from "../daemon/durable-file.ts";
+import { syncDirectory, writeFileDurably } from "../daemon/durable-file.ts";
 import { readTextFile } from "../platform/text-file.ts";
 
 const PRIVATE = 0o600;
@@ -17,25 +16,15 @@ export function privateFolder(path: string): void {
   syncDirectory(dirname(path));
 }
 
-function write(path: string, text: string, mode: number, publish: (from: string, to: string) => void): void {
-  const beside = `${path}.${randomBytes(4).toString("hex")}.new`;
-  try {
-    writeFileSync(beside, text, { flag: "wx", mode, flush: true });
-    // The umask may have removed some of the owner's permissions.
-    chmodSync(beside, mode);
-    publish(beside, path);
-  } finally {
-    rmSync(beside, { force: true });
-  }
-  syncDirectory(dirname(path));
-}
-
 export function replaceFile(path: string, text: string, mode: number = PRIVATE): void {
-  write(path, text, mode, renameSync);
+  // The usual temporary name, NAME.new, could be that of another client's password file.
+  writeFileDurably(path, text, { mode, beside: `${path}~${process.pid}` });
+  // The umask may have removed some of the owner's permissions.
+  chmodSync(path, mode);
 }
 
-/** Returns the file's text, after creating the file if it is missing. Unlike a rename, a link never replaces a file. */
+/** Returns the file's text, after creating the file if it is missing. */
 export function keepOrCreate(path: string, initialText: () => string): string {
-  if (!existsSync(path)) write(path, initialText(), PRIVATE, linkSync);
+  if (!existsSync(path)) replaceFile(path, initialText());
   return readSetupFile(path);
 }
