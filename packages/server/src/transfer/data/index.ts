@@ -119,7 +119,6 @@ export {
   describeWritten,
   pace,
 } from "./report.ts";
-export { WeightedSemaphore } from "./semaphore.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./store/databases.ts";
 export { Info } from "./store/info.ts";
 export {

@@ -8,6 +8,8 @@ import { KIB, MIB } from "../../core/base/index.ts";
  * take up to four times as much.
  */
 export const IN_FLIGHT_BYTES_MAX: number = 32 * MIB;
+/** The weight of work in a semaphore of that size. Larger work runs alone, and a weight must be positive. */
+export const weightOf = (bytes: number): number => Math.min(Math.max(1, Math.ceil(bytes)), IN_FLIGHT_BYTES_MAX);
 /**
  * The cost of a key or value is an estimate of its memory in bytes. This is the overhead of each key. It is
  * overestimated, so that at most 4,096 keys are in flight.

@@ -1,3 +1,5 @@
+import { Semaphore } from "async-mutex";
+
 /**
  * Works on the items in order, on at most `count` at a time. After a failure it starts no further item, and rejects
  * once the running ones have ended, so that none of them outlives the call.
@@ -8,11 +10,10 @@ export async function runWorkers<Item>(
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
   const failures: unknown[] = [];
-  let next = 0;
-  const run = async (): Promise<void> => {
-    while (next < items.length && failures.length === 0)
-      await work(items[next++] as Item).catch((error: unknown) => failures.push(error));
+  const workers = new Semaphore(count);
+  const run = async (item: Item): Promise<void> => {
+    if (failures.length === 0) await work(item).catch((error: unknown) => failures.push(error));
   };
-  await Promise.all(Array.from({ length: Math.min(count, items.length) }, run));
+  await Promise.all(items.map((item) => workers.runExclusive(() => run(item))));
   if (failures.length > 0) throw failures[0];
 }

@@ -1,3 +1,4 @@
+import { Mutex } from "async-mutex";
 import { SherdError } from "../../core/base/index.ts";
 import { RdbFileWriter, type RdbTarget } from "../../core/rdb/index.ts";
 import {
@@ -9,7 +10,6 @@ import {
   type LeftOutKey,
   type Sink,
   sourceOf,
-  WeightedSemaphore,
 } from "../data/index.ts";
 
 /** The output is written in parts of about this size. */
@@ -46,7 +46,7 @@ class RdbSink implements Sink {
   readonly #write: (bytes: Uint8Array) => Promise<void>;
   readonly #nowMs: number;
   /** Keeps the parts of a large value together. */
-  readonly #mutex = new WeightedSemaphore(1);
+  readonly #mutex = new Mutex();
 
   constructor(file: RdbFileWriter, write: (bytes: Uint8Array) => Promise<void>, nowMs: number) {
     this.#file = file;
@@ -57,7 +57,7 @@ class RdbSink implements Sink {
   take(records: readonly DataRecord[]): Promise<void> {
     const file = this.#file;
     const writeBuffered = (): Promise<void> => this.#write(file.take());
-    return this.#mutex.run(1, async () => {
+    return this.#mutex.runExclusive(async () => {
       for (const record of records) {
         const value = sourceOf(record.value, this.#nowMs);
         if (!file.canHold(value)) this.leftOut.add({ ...record, reason: FIELD_TTLS });

@@ -1,9 +1,9 @@
+import { Semaphore } from "async-mutex";
 import type { Slot } from "../../../core/base/index.ts";
 import { NEVER_MS, type RowKind } from "../../../core/storage/store/index.ts";
 import { CHUNK_BYTES, IN_FLIGHT_BYTES_MAX, PAGED_VALUES_AT_ONCE_MAX } from "../limits.ts";
 import { UnreadableKey } from "../reading/source.ts";
 import type { DataRecord, Sink } from "../record.ts";
-import { WeightedSemaphore } from "../semaphore.ts";
 import { transferTypeOf } from "../types/table.ts";
 import { ChunkedValue, type Value } from "../values/value.ts";
 import { runWorkers } from "../workers.ts";
@@ -30,7 +30,7 @@ export interface StoredKeys {
 }
 
 /** The large values of all calls share this budget, so that reading several shards at once takes no more memory. */
-const largeValues = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+const largeValues = new Semaphore(IN_FLIGHT_BYTES_MAX);
 
 /**
  * Decodes stored rows (docs/formats/values.md), and resolves when the sink has received each key as a record or as left

@@ -1,3 +1,4 @@
+import type { Semaphore } from "async-mutex";
 import { assert, type Slot } from "../../../core/base/index.ts";
 import {
   childrenOf,
@@ -18,7 +19,6 @@ import {
 } from "../../../core/storage/btree/index.ts";
 import { CHUNK_BYTES, LEAVES_AT_ONCE_MAX, SMALL_PAGED_BYTES_MAX, UNSPOOLED_BYTES_MAX } from "../limits.ts";
 import { UnreadableKey } from "../reading/source.ts";
-import type { WeightedSemaphore } from "../semaphore.ts";
 import { holeOf } from "../values/holes.ts";
 import type { PageLoader } from "./page-loader.ts";
 
@@ -80,11 +80,11 @@ export class ValueWalk {
   readonly head: Uint8Array;
   readonly #slot: Slot;
   readonly #loader: PageLoader;
-  readonly #largeValues: WeightedSemaphore;
+  readonly #largeValues: Semaphore;
   #bytes = 0;
   #isLarge = false;
 
-  constructor(slot: Slot, head: Uint8Array, loader: PageLoader, largeValues: WeightedSemaphore) {
+  constructor(slot: Slot, head: Uint8Array, loader: PageLoader, largeValues: Semaphore) {
     this.head = head;
     this.#slot = slot;
     this.#loader = loader;

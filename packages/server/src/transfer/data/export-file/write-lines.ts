@@ -1,7 +1,7 @@
+import { Mutex } from "async-mutex";
 import type { Extras } from "../extras/extras.ts";
 import { CHUNK_BYTES, UNSPOOLED_BYTES_MAX } from "../limits.ts";
 import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "../record.ts";
-import { WeightedSemaphore } from "../semaphore.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { extentsOf } from "../values/holes.ts";
 import { asSparse, ChunkedValue, disposeValue, firstPart } from "../values/value.ts";
@@ -32,7 +32,7 @@ class SectionWriter implements Sink {
   readonly #extras: Extras;
   #writtenIndexes = 0;
   /** Keeps the lines of a chunked value together. */
-  readonly #mutex: WeightedSemaphore = new WeightedSemaphore(1);
+  readonly #mutex: Mutex = new Mutex();
   #lastBatchBytes = 0;
   #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
 
@@ -43,7 +43,7 @@ class SectionWriter implements Sink {
 
   async take(records: readonly DataRecord[]): Promise<void> {
     let written = Promise.resolve();
-    await this.#mutex.run(1, async () => {
+    await this.#mutex.runExclusive(async () => {
       const lines = new LineBuffer(this.#lastBatchBytes);
       lines.addText(this.#newIndexLines());
       for (const record of records) {
@@ -94,7 +94,7 @@ class SectionWriter implements Sink {
   }
 
   leaveOut(key: LeftOutKey): Promise<void> {
-    return this.#mutex.run(1, () => {
+    return this.#mutex.runExclusive(() => {
       const text = this.#enter(VERSION.chunks, this.#section.database) + leftOutLine(key);
       this.#section.leftOut.add(key);
       this.leftOut.add(key);

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot, RespError } from "@sherd/client";
+import { Semaphore } from "async-mutex";
 import { KEY_BYTES_MAX } from "../../../core/base/index.ts";
 import { valueTypeNamed } from "../../../core/execution/commands/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
@@ -14,9 +15,9 @@ import {
   SIZE_SAMPLES,
   SMALL_COLLECTION_BYTES_MAX,
   UNSPLIT_STRING_BYTES_MAX,
+  weightOf,
 } from "../limits.ts";
 import type { DataRecord, Sink } from "../record.ts";
-import { WeightedSemaphore } from "../semaphore.ts";
 import { groupsOf, ShardBatches } from "../store/shard-batches.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { recordOf } from "../values/small-values.ts";
@@ -36,7 +37,7 @@ const REASONS = {
  */
 export class Reader {
   readonly source: Source;
-  readonly #budget: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+  readonly #budget: Semaphore = new Semaphore(IN_FLIGHT_BYTES_MAX);
   readonly #shards: ShardBatches;
 
   constructor(source: Source) {
@@ -55,10 +56,14 @@ export class Reader {
     await Promise.all(batches.map((batch) => this.#readShard(batch, sink)));
   }
 
+  #withinBudget<T>(cost: number, work: () => Promise<T>): Promise<T> {
+    return this.#budget.runExclusive(work, weightOf(cost));
+  }
+
   /** Reads the small values with one command, and then the others. */
   async #readShard(keys: readonly Uint8Array[], sink: Sink): Promise<void> {
     const others: Uint8Array[] = [];
-    await this.#budget.run(keys.length * (SHORT_VALUE_BYTES_MAX + KEY_COST_BYTES), async () => {
+    await this.#withinBudget(keys.length * (SHORT_VALUE_BYTES_MAX + KEY_COST_BYTES), async () => {
       const replies = await this.#shards.send(keys, ["SHERD.MDUMP", ...keys]);
       const records: DataRecord[] = [];
       keys.forEach((key, at) => {
@@ -82,7 +87,7 @@ export class Reader {
   async #readBatch(keys: readonly Uint8Array[], sink: Sink): Promise<void> {
     const { store } = this.source;
     const others: Uint8Array[] = [];
-    await this.#budget.run(keys.length * (SHORT_VALUE_BYTES_MAX + KEY_COST_BYTES), async () => {
+    await this.#withinBudget(keys.length * (SHORT_VALUE_BYTES_MAX + KEY_COST_BYTES), async () => {
       const records: DataRecord[] = [];
       const prefixes = await this.#readPrefixes(keys);
       for (const [at, key] of keys.entries()) {
@@ -131,7 +136,7 @@ export class Reader {
       const size = await this.#sizeOf(key);
       if (size === undefined) return;
       const plan = planOf(size.type, size.bytes, previous);
-      const attempt = await this.#budget.run(plan.cost, async () => {
+      const attempt = await this.#withinBudget(plan.cost, async () => {
         const result = await plan.read(this.source, key, size.type);
         if (result.status !== "read") return result;
         const { value, expiresAtMs } = result;

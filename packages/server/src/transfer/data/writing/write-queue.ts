@@ -1,6 +1,6 @@
-import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, UNSPOOLED_BYTES_MAX, WRITE_BATCH_BYTES } from "../limits.ts";
+import { Mutex, Semaphore } from "async-mutex";
+import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, UNSPOOLED_BYTES_MAX, WRITE_BATCH_BYTES, weightOf } from "../limits.ts";
 import type { DataRecord } from "../record.ts";
-import { WeightedSemaphore } from "../semaphore.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { ChunkedValue, disposeValue } from "../values/value.ts";
 
@@ -19,7 +19,9 @@ interface Batch {
  */
 export class WriteQueue {
   readonly #write: (records: readonly DataRecord[]) => Promise<void>;
-  readonly #budget: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+  readonly #budget: Semaphore = new Semaphore(IN_FLIGHT_BYTES_MAX);
+  /** Calls of `take` do not interleave, because records of different databases cannot share a batch. */
+  readonly #mutex: Mutex = new Mutex();
   /** The last unfinished batch for each hash of a key. */
   readonly #batchOf: Map<number, Batch> = new Map();
   /** It starts when it is full, or at the end of this event-loop iteration. */
@@ -31,21 +33,23 @@ export class WriteQueue {
   }
 
   /** Resolves when all records are queued. Rejects if an earlier batch has failed. */
-  async take(records: readonly DataRecord[]): Promise<void> {
-    for (const record of records) {
-      const cost = costOf(record);
-      if (!this.#budget.tryAcquire(cost)) await this.#budget.acquire(cost);
-      if (this.#failure !== undefined) {
-        this.#budget.release(cost);
-        throw this.#failure;
+  take(records: readonly DataRecord[]): Promise<void> {
+    return this.#mutex.runExclusive(async () => {
+      for (const record of records) {
+        const cost = weightOf(costOf(record));
+        await this.#budget.acquire(cost);
+        if (this.#failure !== undefined) {
+          this.#budget.release(cost);
+          throw this.#failure;
+        }
+        this.#add(record, cost);
       }
-      this.#add(record, cost);
-    }
+    });
   }
 
   /** Resolves when all records are written. */
   async end(): Promise<void> {
-    await this.#budget.idle();
+    await this.#mutex.runExclusive(() => this.#budget.waitForUnlock(IN_FLIGHT_BYTES_MAX));
     if (this.#failure !== undefined) throw this.#failure;
   }
 

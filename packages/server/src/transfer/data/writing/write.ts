@@ -1,10 +1,10 @@
 import { RespError, type RespValue } from "@sherd/client";
+import { Semaphore } from "async-mutex";
 import { SherdError } from "../../../core/base/index.ts";
-import { IN_FLIGHT_BYTES_MAX } from "../limits.ts";
+import { IN_FLIGHT_BYTES_MAX, weightOf } from "../limits.ts";
 import { Reader } from "../reading/read.ts";
 import { Source } from "../reading/source.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "../record.ts";
-import { WeightedSemaphore } from "../semaphore.ts";
 import type { Command, Word } from "../store/replies.ts";
 import { ShardBatches } from "../store/shard-batches.ts";
 import type { Call, Store } from "../store/store.ts";
@@ -59,7 +59,7 @@ export class Writer implements Sink {
   readonly #databases: Map<number, Promise<Database>> = new Map();
   readonly #queue: WriteQueue = new WriteQueue((batch) => this.#writeBatch(batch));
   /** The queue's budget does not count holes, so this one limits the strings whose holes are filled in. */
-  readonly #expanded: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+  readonly #expanded: Semaphore = new Semaphore(IN_FLIGHT_BYTES_MAX);
   /** RESTORE creates a collection several times faster than a script does. Only sherd validates its payload fully. */
   #usesRestore: boolean;
   /** Returns the time up to which keys and fields are skipped as expired. */
@@ -203,8 +203,9 @@ export class Writer implements Sink {
   #writeWithZeros(reader: Reader, record: DataRecord): Promise<void> {
     const { value } = record;
     if (!(value instanceof ChunkedValue)) return this.#writeAlone(reader, record);
-    return this.#expanded.run(value.bytes, () =>
-      this.#writeAlone(reader, { ...record, value: Buffer.concat(Array.from(value.items(), firstPart)) }),
+    return this.#expanded.runExclusive(
+      () => this.#writeAlone(reader, { ...record, value: Buffer.concat(Array.from(value.items(), firstPart)) }),
+      weightOf(value.bytes),
     );
   }
 

@@ -1,3 +1,4 @@
+import { Semaphore } from "async-mutex";
 import { bytesEqual, SherdError, type Slot } from "../../../core/base/index.ts";
 import { valueTypeOfKind } from "../../../core/execution/commands/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
@@ -5,7 +6,7 @@ import { idOf, unsharedIdOf } from "../../../core/storage/btree/index.ts";
 import { NEVER_MS, RowKind } from "../../../core/storage/store/index.ts";
 import { describeBytes } from "../../../remote/types.ts";
 import { ValueWalk } from "../../data/cluster-snapshot/value-walk.ts";
-import { ChunkedValue, type Command, textOf, type Value, WeightedSemaphore } from "../../data/index.ts";
+import { ChunkedValue, type Command, textOf, type Value } from "../../data/index.ts";
 import { IN_FLIGHT_BYTES_MAX } from "../../data/limits.ts";
 import { UnreadableKey } from "../../data/reading/source.ts";
 import { NO_FIELD_EXPIRY_REASON } from "../../data/types/hash.ts";
@@ -33,7 +34,7 @@ const DIFFERENCES: Readonly<Record<ValueType, ((change: ValueChange) => Differen
 };
 
 /** The large values of concurrent calls share this budget while they are read. */
-const largeValues = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+const largeValues = new Semaphore(IN_FLIGHT_BYTES_MAX);
 
 const expiryOf = ({ expiresAtMs }: KeyVersion): number => (expiresAtMs === NEVER_MS ? 0 : expiresAtMs);
 
