@@ -298,7 +298,7 @@ const CONFIGURATION_INTRODUCTION = [
   "memoryMib: 2048",
   "```",
   "",
-  "The file must be UTF-8 or UTF-16, with any line endings. A path that starts with `~/` is in the home directory. A numeric",
+  "The file must be UTF-8, or UTF-16 with a byte-order mark, with any line endings. A path that starts with `~/` is in the home directory. A numeric",
   "password needs no quotes. Put a password with special YAML characters in single quotes.",
   "",
   "- Values are taken literally. One that seems to contain a variable, such as `$PASSWORD`, causes a warning. A password that is only that is refused.",

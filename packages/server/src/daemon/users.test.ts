@@ -57,7 +57,7 @@ test("an ACL file works in every supported encoding, and a password in a legacy 
     expect(usersOf({ aclFile: fileWith(bytes) }), way).toEqual([{ name: "alice", rules }]);
   }
   const aclFile = fileWith(Buffer.from(text, "latin1"));
-  expect(() => usersOf({ aclFile })).toThrow(/aclFile: .*users\.acl:2:19: the byte 0xE9 is not UTF-8/);
+  expect(() => usersOf({ aclFile })).toThrow(/aclFile: .*users\.acl: it is not valid UTF-8/);
 });
 
 test("a password that is an unexpanded variable is refused", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { firstInvisible, hiddenDifferenceOf } from "./invisible-characters.ts";
+import { hiddenDifferenceOf } from "./invisible-characters.ts";
 
 test("an invisible character is reported without revealing the text", () => {
   expect(hiddenDifferenceOf("pass\u00a0word")).toBe("its character 5 is U+00A0, which cannot be seen");
@@ -9,7 +9,7 @@ test("an invisible character is reported without revealing the text", () => {
   expect(hiddenDifferenceOf("“password”")).toBe("the quotation marks around it are part of it");
   expect(hiddenDifferenceOf("cafe\u0301")).toBe("some of its accents are characters of their own");
   expect(hiddenDifferenceOf("caf\ufffd")).toBe("it was not given in UTF-8, so a part of it is lost");
-  expect(firstInvisible("a \u{1d173}")).toEqual({ at: 2, name: "U+1D173" });
+  expect(hiddenDifferenceOf("a \u{1d173}")).toBe("its character 3 is U+1D173, which cannot be seen");
 });
 
 test("ordinary text in any language gets no warning", () => {

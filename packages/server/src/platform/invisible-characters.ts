@@ -10,17 +10,13 @@
 const UNSEEN = /(?![ \u{e0020}-\u{e007f}]|\u200c|\u200d)[\p{Z}\p{Cc}\p{Cf}]/u;
 const QUOTED = /^(["'«»‘’‚“”„]).*["'«»‘’‚“”„]$/su;
 
-/** Returns the position and code point of the first invisible character, if there is one. */
-export function firstInvisible(text: string): { readonly at: number; readonly name: string } | undefined {
-  const at = text.search(UNSEEN);
-  if (at < 0) return undefined;
-  return { at, name: `U+${(text.codePointAt(at) as number).toString(16).toUpperCase().padStart(4, "0")}` };
-}
-
 /** Returns why the text may differ from how it looks, or undefined. The explanation never reveals the text. */
 export function hiddenDifferenceOf(text: string): string | undefined {
-  const unseen = firstInvisible(text);
-  if (unseen !== undefined) return `its character ${unseen.at + 1} is ${unseen.name}, which cannot be seen`;
+  const at = text.search(UNSEEN);
+  if (at >= 0) {
+    const hex = (text.codePointAt(at) as number).toString(16).toUpperCase().padStart(4, "0");
+    return `its character ${at + 1} is U+${hex}, which cannot be seen`;
+  }
   // Node substitutes this character for invalid UTF-8 in environment variables and arguments.
   if (text.includes("\ufffd")) return "it was not given in UTF-8, so a part of it is lost";
   if (/^ | $/.test(text)) return "it begins or ends with a space";

@@ -37,8 +37,9 @@ function parseConfigFile(text: string, path: string, command: CommandName): Conf
     return { path, values, problems };
   }
   if (!isMap(contents)) {
-    const unseen = yaml.invisibleCharacterHint(contents.range[0]);
-    problems.push(`${yaml.placeOf([])}: expected lines such as \`cacheMib: 128\`${unseen}`);
+    problems.push(
+      `${yaml.placeOf([])}: expected lines such as \`cacheMib: 128\`, with an ordinary space after the colon`,
+    );
     return { path, values, problems };
   }
   for (const { key, value } of contents.items) {

@@ -5,9 +5,7 @@ const utf16be = (text: string): Buffer => Buffer.from(text, "utf16le").swap16();
 export const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
   "UTF-8": (text) => Buffer.from(text),
   "UTF-8 with a mark": (text) => Buffer.from(`\ufeff${text}`),
-  "UTF-16, little end first": (text) => Buffer.from(text, "utf16le"),
   "UTF-16, little end first, with its mark": (text) => Buffer.from(`\ufeff${text}`, "utf16le"),
-  "UTF-16, big end first": utf16be,
   "UTF-16, big end first, with its mark": (text) => utf16be(`\ufeff${text}`),
 };
 

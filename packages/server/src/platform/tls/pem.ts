@@ -3,8 +3,6 @@ import { SherdError } from "../../core/base/index.ts";
 import { textOf } from "../text-file.ts";
 import type { Chain } from "./chain.ts";
 
-/** Any text is allowed outside the PEM blocks, and OpenSSL reports invalid content inside them. */
-const ANY_LINE = /(?:)/;
 /**
  * DER certificates, keys and PKCS #12 files start with the SEQUENCE tag, which is also the digit 0, and contain zero
  * bytes.
@@ -20,7 +18,8 @@ export function pemOf(bytes: Uint8Array, file: string): Buffer {
     const how = "`openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes` converts it to PEM";
     throw unusable(file, `it is binary (DER or PKCS #12), but PEM is required: ${how}`);
   }
-  const text = textOf(bytes, { from: file, code: "SHERD_TLS_CERTIFICATE", meaningless: ANY_LINE });
+  // Any text is allowed outside the PEM blocks, and OpenSSL reports invalid content inside them.
+  const text = textOf(bytes, { from: file, code: "SHERD_TLS_CERTIFICATE", fatal: false });
   const lines = text.replace(/^[^\S\n]+|[^\S\n]+$/gm, "");
   if (!/^-----BEGIN /m.test(lines)) {
     throw unusable(file, "it holds no certificate and no key: none of its lines begins with -----BEGIN");

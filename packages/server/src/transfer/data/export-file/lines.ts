@@ -1,8 +1,12 @@
+import { isUtf8 } from "node:buffer";
+import { TextDecoder } from "node:util";
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { SherdError } from "../../../core/base/index.ts";
-import { TextLines } from "../../../platform/text-file.ts";
+import { notText } from "../../../platform/text-file.ts";
 import { LINE_BYTES_MAX } from "./line.ts";
 
 const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
 
 /** A cursor over the lines that one piece of the input completes. Some may be blank. */
 class Lines {
@@ -36,36 +40,68 @@ class Lines {
   }
 }
 
-/** The caller must move each cursor to its end before it asks for the next. `name` names the input in errors. */
+/**
+ * The caller must move each cursor to its end before it asks for the next. The first piece of `input` must have the whole
+ * byte-order mark, if there is one. `name` names the input in errors.
+ */
 export async function* linesOf(input: AsyncIterable<Buffer>, name: string): AsyncGenerator<Lines> {
-  const reader = new TextLines({ from: name, code: "SHERD_EXPORT_LINE" });
   let lines = new Lines(Buffer.alloc(0), 0);
+  let unfinished: Buffer[] = [];
   let unfinishedBytes = 0;
-  for await (const piece of input) {
-    const bytes = reader.pushUtf8(piece);
-    if (bytes.length === 0) {
-      unfinishedBytes += piece.length;
-      if (unfinishedBytes <= LINE_BYTES_MAX) continue;
+  for await (const piece of utf8Of(input, name)) {
+    const end = piece.lastIndexOf(LINE_FEED) + 1;
+    // This is a copy, because the input may reuse its buffer.
+    const rest = Buffer.from(piece.subarray(end));
+    if (end > 0) {
+      lines = new Lines(checked(Buffer.concat([...unfinished, piece.subarray(0, end)]), name, lines), lines.number);
+      [unfinished, unfinishedBytes] = [[], 0];
+      yield lines;
+    }
+    unfinished.push(rest);
+    unfinishedBytes += rest.length;
+    if (unfinishedBytes > LINE_BYTES_MAX) {
       const detail = `${name}:${lines.number + 1}: the line is longer than ${LINE_BYTES_MAX} bytes.`;
       throw new SherdError("SHERD_EXPORT_LINE", detail);
     }
-    unfinishedBytes = 0;
-    lines = new Lines(bytes, lines.number);
-    yield lines;
   }
-  const rest = lastOf(reader, name, lines.number + 1);
+  const last = Buffer.concat(unfinished);
+  // A file may be truncated in the middle of a character.
+  if (!isText(last)) throw new SherdError("SHERD_EXPORT_CUT", `${name} ends within line ${lines.number + 1}.`);
   // A file whose line breaks are all CR arrives here as a whole.
-  const end = rest.lastIndexOf("\n") + 1;
-  lines = new Lines(Buffer.from(rest.slice(0, end)), lines.number);
+  const end = last.lastIndexOf(CARRIAGE_RETURN) + 1;
+  lines = new Lines(checked(last.subarray(0, end), name, lines), lines.number);
   yield lines;
-  yield new Lines(Buffer.from(`${rest.slice(end)}\n`), lines.number, true);
+  yield new Lines(Buffer.concat([last.subarray(end), Buffer.of(LINE_FEED)]), lines.number, true);
 }
 
-/** A file may be truncated in the middle of a character. */
-function lastOf(reader: TextLines, name: string, line: number): string {
-  try {
-    return reader.end();
-  } catch (cause) {
-    throw new SherdError("SHERD_EXPORT_CUT", `${name} ends within line ${line}.`, { cause });
+/** Converts an input that has a byte-order mark, as a redirection in PowerShell writes it, to UTF-8 without one. */
+async function* utf8Of(input: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
+  let decoder: TextDecoder | undefined;
+  let isFirst = true;
+  const convert = (piece?: Buffer): Buffer => {
+    try {
+      return Buffer.from(decoder?.decode(piece, { stream: piece !== undefined }) ?? "");
+    } catch {
+      throw notText({ from: name, code: "SHERD_EXPORT_LINE" });
+    }
+  };
+  for await (const piece of input) {
+    const encoding = isFirst ? getBOMEncoding(piece) : null;
+    if (encoding !== null) decoder = new TextDecoder(encoding, { fatal: true });
+    isFirst = false;
+    yield decoder === undefined ? piece : convert(piece);
   }
+  yield convert();
+}
+
+const isText = (bytes: Buffer): boolean => isUtf8(bytes) && !bytes.includes(0);
+
+/** Returns complete lines with line feeds as their endings. Throws for the first one that is not text. */
+function checked(bytes: Buffer, name: string, before: Lines): Buffer {
+  if (!isText(bytes)) {
+    const lines = new Lines(bytes, before.number);
+    while (lines.next() && isText(bytes.subarray(lines.start, lines.end)));
+    throw notText({ from: `${name}:${lines.number}`, code: "SHERD_EXPORT_LINE" });
+  }
+  return bytes.includes(CARRIAGE_RETURN) ? Buffer.from(bytes.toString().replace(/\r\n?/g, "\n")) : bytes;
 }
