@@ -13,6 +13,7 @@ import { LOST_QUORUM, playLostQuorum } from "./lost-quorum/index.ts";
 import { GROWTH, MACHINES, playGrowth, playMachines, playReplicaCount, REPLICA_COUNT } from "./machines/index.ts";
 import { MAP_EDITS, playMapEdits } from "./map-edits.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
+import { OLD_CLUSTERS, playOldClusters } from "./old-clusters/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { PEER_SECRET, playPeerSecret } from "./peer-secret/index.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
@@ -54,6 +55,7 @@ export const DRIVERS: Readonly<Record<string, Driver>> = {
   [MACHINES]: playMachines,
   [MAP_EDITS]: playMapEdits,
   [MISMATCH]: playMismatch,
+  [OLD_CLUSTERS]: playOldClusters,
   [OLD_COPY]: playOldCopy,
   [PEER_SECRET]: playPeerSecret,
   [POOR_LINKS]: playPoorLinks,

@@ -222,6 +222,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     retryingClients: { share: 0.8, count: 2 },
     moves: 1,
   },
+  "old-clusters": scripted("the recorded, killed cluster of an old release is migrated under faults", 1),
   "last-upgrade": {
     what: "an upgrade from the last release under all fault kinds, with requests over several shards and moves of slots",
     faults: FAULT_KINDS,

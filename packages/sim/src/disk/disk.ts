@@ -206,7 +206,12 @@ export class SimDisk {
   }
 
   put(path: string, bytes: Uint8Array): void {
-    this.#files.set(path, new SimFile(bytes.slice(), true, this.#files.get(path)));
+    this.adopt(path, bytes.slice());
+  }
+
+  /** Like `put`, but the bytes become the file's own buffer. */
+  adopt(path: string, bytes: Uint8Array): void {
+    this.#files.set(path, new SimFile(bytes, true, this.#files.get(path)));
   }
 
   lose(path: string): void {

@@ -43,6 +43,18 @@ export class EngineFiles {
   /** The last file of each kind that was deleted or replaced. A new file may get its blocks. */
   readonly #deleted = new Map<string, Content>();
 
+  /** Returns a directory with durable copies of the files. */
+  static of(files: Iterable<readonly [name: string, bytes: Uint8Array]>): EngineFiles {
+    const states = new Map<string, FileState>();
+    for (const [name, bytes] of files) {
+      const size = bytes.length;
+      states.set(name, { content: new Content(bytes.slice(), size), size, synced: size, named: true });
+    }
+    const directory = new EngineFiles();
+    directory.#restart({ files: states, removed: new Map() });
+    return directory;
+  }
+
   /** The number of the current state, which increases with every change. */
   get position(): number {
     return this.#forgotten + this.#states.length - 1;

@@ -111,6 +111,11 @@ export class LevelStorage implements Storage {
     };
   }
 
+  /** Replaces all files with durable copies of these. No process may be running. */
+  load(files: Iterable<readonly [name: string, bytes: Uint8Array]>): void {
+    this.#files = EngineFiles.of(files);
+  }
+
   clear(): void {
     this.#files.clear();
   }

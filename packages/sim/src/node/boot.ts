@@ -82,7 +82,7 @@ export interface BootOptions extends SimHostOptions {
 
 /** The marker file of a node that has bootstrapped, as in the daemon. */
 export const BOOTSTRAPPED = "bootstrapped";
-const IDENTITY = "identity";
+export const IDENTITY = "identity";
 const RESTART_MS_MAX = 50;
 const JOIN_RETRY_MS = 1_000;
 const TICK_JITTER_MS = 4;
@@ -97,10 +97,13 @@ interface Parts {
   readonly events: LateEvents;
 }
 
+/** The contents of the file `IDENTITY`. */
+export type Identity = readonly [directory: DirectoryId, boots: number, levels: RecordedLevels, starts?: Starts];
+
 /** Refuses a corrupt file, as `daemon/identity.ts` does. */
-function decodeIdentity(bytes: Uint8Array): [DirectoryId, number, RecordedLevels, Starts?] {
+function decodeIdentity(bytes: Uint8Array): Identity {
   try {
-    return JSON.parse(utf8(bytes)) as [DirectoryId, number, RecordedLevels, Starts?];
+    return JSON.parse(utf8(bytes)) as Identity;
   } catch (cause) {
     throw new SherdError("SHERD_DATA_FORMAT", `${IDENTITY} is corrupt.`, { cause });
   }

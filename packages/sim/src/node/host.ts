@@ -1,4 +1,12 @@
-import { assert, type LargeRequestLimits, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
+import {
+  assert,
+  type LargeRequestLimits,
+  LEVEL_NEWEST,
+  type Level,
+  type Paging,
+  SherdError,
+  utf8Bytes,
+} from "sherd/core/base";
 import { type ApplyMarker, type ApplyPosition } from "sherd/core/env";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
 import type { IndexLimits } from "sherd/core/execution/indexing";
@@ -20,7 +28,7 @@ import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../e
 import type { SimNetwork } from "../network/index.ts";
 import type { Referee } from "../referee/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { BOOTSTRAPPED, Boot, type JoinState } from "./boot.ts";
+import { BOOTSTRAPPED, Boot, IDENTITY, type Identity, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
@@ -80,6 +88,13 @@ export interface SimHostOptions {
   readonly engineMs: readonly [number, number];
   readonly watcher: NodeWatcher;
   readonly sabotage: Sabotage | undefined;
+}
+
+/** A data directory that a real node has left. */
+export interface RecordedDirectory {
+  readonly identity: Identity;
+  readonly files: readonly (readonly [path: string, bytes: Uint8Array])[];
+  readonly engineFiles: RecordedDirectory["files"];
 }
 
 /** A proxy, as its clients see it. */
@@ -298,6 +313,14 @@ export class SimHost {
     this.hasAnotherDisk = true;
     this.disk.replace();
     this.#storage.clear();
+  }
+
+  /** Puts the directory on the empty disk, which takes over the buffers. Call it before the first start. */
+  loadDirectory({ identity, files, engineFiles }: RecordedDirectory): void {
+    assert(this.#storage instanceof LevelStorage, "only the production engine can open recorded files");
+    for (const [path, bytes] of files) this.disk.adopt(path, bytes);
+    this.disk.put(IDENTITY, utf8Bytes(JSON.stringify(identity)));
+    this.#storage.load(engineFiles);
   }
 
   /** A copy keeps the id of its own host, so that the network can tell it from its original. */
