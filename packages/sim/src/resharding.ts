@@ -174,7 +174,7 @@ export class Resharding {
 
   /**
    * Waits until the last order is carried out, and checks the result. Call it once the cluster has recovered. If no slot
-   * has moved so far, for example because the upgrade has only just ended, it gives one more order.
+   * has moved so far, it gives one more order.
    */
   finish(hosts: readonly SimHost[]): void {
     const newestMap = (): ClusterMap | undefined =>

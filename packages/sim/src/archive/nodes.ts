@@ -16,10 +16,8 @@ const PATIENCE_MS = 500;
 const ANSWERS: ReadonlySet<string> = new Set([LOG_DROPPED, NO_REPLICA_HERE]);
 const NO_REPLY = new Failure("TRYAGAIN", "no reply");
 
-/** A new cluster has no archive while it waits for a node that it has never seen, which may run an older release. */
-const isExpected = ({ kind, error }: Failure, isBootstrapping: boolean): boolean =>
-  ANSWERS.has(kind) ||
-  outcomeOf(error, ["faults", "snapshot", ...(isBootstrapping ? ["level" as const] : [])]) !== undefined;
+const isExpected = ({ kind, error }: Failure): boolean =>
+  ANSWERS.has(kind) || outcomeOf(error, ["faults", "snapshot"]) !== undefined;
 
 type Args = readonly (string | number)[];
 
@@ -98,14 +96,13 @@ export class ArchivedNodes {
   }
 
   #send(host: SimHost, args: Args, done: (reply: Seen) => void): void {
-    const isBootstrapping = host.node?.map.coordinator === undefined;
     let isOver = false;
     const end = (reply: Seen): void => {
       if (isOver) return;
       isOver = true;
       connection?.close();
       const what = `SHERD.ARCHIVE ${args.join(" ")} at ${host.name}`;
-      if (reply instanceof Failure && !isExpected(reply, isBootstrapping))
+      if (reply instanceof Failure && !isExpected(reply))
         throw new Violation("only expected errors are returned", `${what}: ${showReply(reply)}`);
       this.#world.trace.event(`${what}: ${reply instanceof Failure ? showReply(reply) : "done"}`);
       done(reply);

@@ -37,6 +37,11 @@ export function excusesOf(record: FaultRecord, wait: Wait): readonly Cause[] {
     .filter(({ kind, place }) => kind === "users not loaded" && place.host === wait.host)
     .flatMap((cause) => outageOfMetaGroup(record, wait, cause));
   if (unloaded.length > 0) return unloaded;
+  // A new cluster serves nothing before every group has raised its level.
+  const forming = causes
+    .filter(({ kind, place }) => kind === "cluster forming" && place.host === wait.host)
+    .flatMap((cause) => record.causesOfOutage({ fromMs, untilMs: Math.min(untilMs, cause.untilMs) }));
+  if (forming.length > 0) return forming;
   const overloads = causes.filter(({ kind }) => kind === "leader overloaded");
   const delays = [
     ...overloads,

@@ -1,14 +1,4 @@
-import {
-  crc32,
-  type GroupId,
-  type Index,
-  LEVEL_1,
-  type Level,
-  META_GROUP,
-  type ReplicaId,
-  type Slot,
-  type Term,
-} from "sherd/core/base";
+import { crc32, type GroupId, type Index, META_GROUP, type ReplicaId, type Slot, type Term } from "sherd/core/base";
 import type { ShardLimits, SlotReport, StateMachine } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
@@ -154,14 +144,13 @@ class Watcher implements NodeWatcher {
   readonly #last: Map<GroupId, Lsn> = new Map();
   /** The groups whose applied position may jump, because they received a snapshot. */
   readonly #jumping: Set<GroupId> = new Set();
-  /** The effects of the step that is being applied. A step is one command, or a whole entry at format level 1. */
+  /** The effects of the command that is being applied. */
   #applying:
     | {
         readonly group: GroupId;
         readonly lsn: Lsn;
-        readonly level: Level;
         effects: string;
-        readonly commands: string[];
+        readonly command: string;
         readonly changes: RowChange[];
       }
     | undefined;
@@ -264,20 +253,12 @@ class Watcher implements NodeWatcher {
     this.#agreement.rounds.statedTerm(sent.forward.group, this.#name);
   }
 
-  onEffect(
-    lsn: Lsn,
-    level: Level,
-    group: GroupId,
-    command: string,
-    effect: string,
-    changes: readonly RowChange[],
-  ): void {
+  onEffect(lsn: Lsn, group: GroupId, command: string, effect: string, changes: readonly RowChange[]): void {
     if (this.#applying?.lsn !== lsn || this.#applying.group !== group) {
       this.#finish();
-      this.#applying = { group, lsn, level, effects: "", commands: [], changes: [] };
+      this.#applying = { group, lsn, command, effects: "", changes: [] };
     }
     this.#applying.effects += `${command} ${effect}; `;
-    this.#applying.commands.push(command);
     this.#applying.changes.push(...changes);
   }
 
@@ -332,20 +313,10 @@ class Watcher implements NodeWatcher {
   #finish(): void {
     const step = this.#applying;
     if (step === undefined) return;
-    const { group, lsn, level, commands } = step;
+    const { group, lsn, command } = step;
     this.#applying = undefined;
-    if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, entryIndexOf(lsn), commands, this.#name);
-    else {
-      const isEscalated = step.effects.endsWith(` ${ESCALATED}; `);
-      this.#agreement.sessions.applied(
-        group,
-        lsn,
-        commands[0] as string,
-        this.#name,
-        this.#last.get(group),
-        isEscalated,
-      );
-    }
+    const isEscalated = step.effects.endsWith(` ${ESCALATED}; `);
+    this.#agreement.sessions.applied(group, lsn, command, this.#name, this.#last.get(group), isEscalated);
     if (!this.#jumping.has(group)) this.#last.set(group, lsn);
     this.#agreement.effects(group, lsn, step.effects, this.#name);
     this.#agreement.handovers.written(group, lsn, step.changes);

@@ -103,10 +103,7 @@ const indexEntryOf = (expiresAtMs: number, name: string): string => `${expiresAt
  */
 export class AppliedRows {
   readonly #checksum: (bytes: Uint8Array) => number;
-  /**
-   * The successive versions of each row, by group and key. A version comes from a command, or from an entry at format
-   * level 1.
-   */
+  /** The successive versions of each row, by group and key. */
   readonly #versions: Map<GroupId, Map<string, Version[]>> = new Map();
   readonly #highest: Map<GroupId, number> = new Map();
   /** The FLUSHALL and FLUSHDB commands of each group. */
@@ -215,8 +212,6 @@ export class AppliedRows {
         const expected = last === undefined || last.lsn < flushed ? undefined : last.row;
         const found = rows.get(name);
         rows.delete(name);
-        // At format level 1, it is unknown whether the row was written before or after a FLUSHALL in the same entry.
-        if (last !== undefined && last.lsn === flushed - (flushed % LSNS_PER_ENTRY)) continue;
         // A key with a TTL is deleted when log time passes its expiry, not by a recorded command.
         if (expected !== undefined && expected.expiresAtMs !== 0) continue;
         const hasVersion =

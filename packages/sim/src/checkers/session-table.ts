@@ -171,16 +171,6 @@ export class SessionTable {
     return this.#groupOf(group).retries.get(index) ?? [];
   }
 
-  /** Checks the commands that a replica ran, in order, for an entry of format level 1. */
-  appliedEntry(group: GroupId, index: number, commands: readonly string[], by: string): void {
-    const due = this.#groupOf(group)
-      .commands.get(index)
-      ?.filter(({ isDue }) => isDue);
-    if (due !== undefined && due.map(({ name }) => name).join() !== commands.join()) {
-      throw broken(group, index, by, commands.join(), due);
-    }
-  }
-
   /** Checks one command that a replica ran. `before` is the position of the previous command of its process, if any. */
   applied(group: GroupId, lsn: Lsn, command: string, by: string, before?: Lsn, isEscalated = false): void {
     const state = this.#groupOf(group);

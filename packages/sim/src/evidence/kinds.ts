@@ -55,8 +55,9 @@ const CIRCUMSTANCES = [
   // A host
   /** The meta group has not recorded the node's start yet, so the node cannot check its clients. */
   "users not loaded",
+  /** The node's map has no coordinator yet, for which every group of a new cluster must raise its level. */
+  "cluster forming",
   "level not raised",
-  "no coordinator",
   "ceiling exceeded",
   "slots moving",
   // A proxy, whose name is the host of the place. A node that it uses is at the other end of the link.

@@ -35,6 +35,7 @@ export function hostSource(world: World, simHost: SimHost): Source {
     if (process === undefined || isNew) report("down", place);
     if (process !== undefined && (isNew || !hasJoined(node))) report("starting", place);
     if (node?.mapIsCurrent === false) report("users not loaded", place);
+    if (node !== undefined && node.map.coordinator === undefined) report("cluster forming", place);
     if (process?.paused === true) report("paused", place);
     if (disk.isHung) report("disk hung", place);
     const isEngineDelayed = process !== undefined && hasDelayed(process, process.delayedEngineRequests);

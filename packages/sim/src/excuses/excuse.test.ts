@@ -27,10 +27,11 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
     command: "sherd.once",
   },
   "users not loaded": { error: "EXECABORT Transaction discarded because of: LOADING the node had not loaded the ACL" },
+  "cluster forming": { error: "LOADING The new cluster is still creating its coordinator" },
   "map outdated": { error: "CLUSTERDOWN Slots have moved, and this node has not learned their new shard in time" },
   "level not committed": { error: "ERR SHERD_LEVEL_NOT_YET: the newest level is not in force yet." },
   "wrong time": { error: "CLUSTERDOWN The shard's time is being set back, because the clocks were ahead." },
-  "no coordinator": { error: "CLUSTERDOWN The cluster has no coordinator yet" },
+  "level being raised": { error: "CLUSTERDOWN The shard has not reported the coordinator's format level" },
   "slots are moving": { error: "TRYAGAIN Slots are moving between shards" },
   "escalated write overtaken": { error: "TRYAGAIN The command had to wait for the coordinator" },
   "memory for replies in use": { error: "TRYAGAIN the node's memory for large replies is held by other clients" },
@@ -69,7 +70,6 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   "write in doubt met moved keys": { error: `${IN_DOUBT} the node replies CROSSSLOT Keys` },
   "small session limits reached": { error: `${IN_DOUBT} the node replies SESSIONACKED the reply` },
   "no session left": { error: `${UNNUMBERED} SESSIONLIMIT the shard` },
-  "no sessions yet": { error: `${UNNUMBERED} ERR SHERD_LEVEL_NOT_YET: b runs an older version` },
   "slot has moved": { error: `${IN_DOUBT} the node replies SESSIONUNKNOWN session 1`, hasSessionMoved: true },
   "watch ended": {},
   "new leader during a watch": { wasAbsent: true },
@@ -103,6 +103,7 @@ const PLACES: Readonly<Record<Need["at"], readonly [Place, Place?]>> = {
     { host: "proxy", to: "a" },
     { host: "other proxy", to: "x" },
   ],
+  forming: [{ host: "x" }, { host: "y" }],
   key: [{ key: "k" }, { key: "other" }],
   anywhere: [{}],
 };
@@ -141,6 +142,7 @@ describe.each(Object.entries(EXCUSES))("%s", (name, row) => {
     const record = healthyRecord();
     if (cause[0] === "disk full" || cause[0] === "reports a full disk")
       for (const host of ["a", "c"]) addExplained(record, "lags in applying", { host, group: GROUP }, 0);
+    if (name === "cluster forming") record.add("cluster forming", { host: "a" }, 0);
     addExplained(record, ...cause);
     return record;
   };
@@ -289,6 +291,15 @@ test("a handover ends only the watches of its slots", () => {
   record.add("slots handed over", { slots: { from: 5, to: 7 } }, SENT_MS, SENT_MS);
   const allowed = [4, 5, 7, 8].map((slot) => judge({ ...REQUEST, slot, anomaly: "aborted EXEC" }, record).isAllowed);
   expect(allowed).toEqual([false, true, true, false]);
+});
+
+test("the outage of a shard excuses LOADING only until the client's node knows a coordinator", () => {
+  const record = healthyRecord();
+  record.add("cluster forming", { host: "a" }, 0, 1_000);
+  record.add("down", { host: "x" }, 0);
+  const incident = { ...REQUEST, host: "a", error: "LOADING the node has not loaded the ACL users" };
+  expect(judge({ ...incident, fromMs: 500, untilMs: 900 }, record).isAllowed).toBe(true);
+  expect(judge(incident, record).isAllowed).toBe(false);
 });
 
 test("an unfinished upgrade does not excuse a shard that fails to commit its level", () => {

@@ -13,6 +13,7 @@ const PLACES = {
   "irreplaceable leader": "at the group's leader, with a fault that kept each other voter from taking over",
   leaders: "on a link between the leaders of two of the groups",
   proxy: "at the proxy, its links or its node",
+  forming: "at the quorum or the leader of any group, while the client's node knew no coordinator",
   key: "for the key",
   anywhere: "anywhere",
 } as const;
@@ -81,6 +82,18 @@ function causesAt(
   switch (at) {
     case "quorum":
       return services.flatMap((service) => [...record.causesOfOutage(service), ...leadersFailures(service, record)]);
+    case "forming":
+      return all
+        .filter(({ kind, place }) => kind === "cluster forming" && hosts.includes(place.host))
+        .flatMap((forming) => {
+          const service = {
+            fromMs,
+            untilMs: Math.min(untilMs, forming.untilMs),
+            group: undefined,
+            host: forming.place.host,
+          };
+          return [...record.causesOfOutage(service), ...leadersFailures(service, record)];
+        });
     case "publisher": {
       const ends = [circumstances.publisher, circumstances.host];
       const isEnd = (host: string): boolean => ends.includes(host) || ends.includes(undefined);

@@ -53,7 +53,7 @@ const PROXY_OUTAGE = [...OUTAGE, need("failure", "proxy", RECOVERY_MS)] as const
 const WRONG_CLOCK = need(["clock wrong", "clock drifting"], "anywhere", RECOVERY_MS);
 const FULL_DISK = need(["disk full", "reports a full disk"], "irreplaceable leader", RECOVERY_MS);
 const CEILING = need(["ceiling exceeded"], "leader", GOSSIP_MS);
-const OLD_LEVEL = need(["level not raised", "no coordinator"], "group", GOSSIP_MS);
+const OLD_LEVEL = need(["level not raised"], "group", GOSSIP_MS);
 const HANDOVER = need(["slots handed over"], "anywhere", RECOVERY_MS);
 const EARLIER_HANDOVER = need(["slots handed over"], "anywhere", EVER);
 const SMALL_PIPELINES = need(["small pipeline limit"], "anywhere");
@@ -106,13 +106,14 @@ const OF_NODES: Table = {
   }),
   "outage during a write": hidden({ ...refusal(/^INDETERMINATE /, "faults", ...OUTAGE), outcome: "unknown" }),
   "users not loaded": hidden({ ...refusal(/^LOADING /, "faults", ...OUTAGE), groups: [META_GROUP] }),
+  "cluster forming": hidden(refusal(/^LOADING /, "faults", need("failure", "forming", RECOVERY_MS))),
   "map outdated": hidden({
     ...refusal(/^CLUSTERDOWN (Slots have moved|This node has not received the cluster map)/, "faults", ...OUTAGE),
     groups: [META_GROUP],
   }),
   "level not committed": refusal(new RegExp(`^ERR SHERD_LEVEL_NOT_YET: ${LEVEL_WAIT}`), "faults", ...OUTAGE),
   "wrong time": hidden(refusal(/^CLUSTERDOWN .*clocks/, "faults", WRONG_CLOCK)),
-  "no coordinator": hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) .*(no coordinator|format level)/, "faults", OLD_LEVEL)),
+  "level being raised": hidden(refusal(/^(CLUSTERDOWN|TRYAGAIN) .*format level/, "faults", OLD_LEVEL)),
   "slots are moving": hidden(
     refusal(/^TRYAGAIN (Slots are moving|Some of the slots)/, "faults", need(["slots moving"], "anywhere"), HANDOVER),
   ),
@@ -141,7 +142,6 @@ const OF_NODES: Table = {
     "script hash",
     need(["script not loaded"], "key"),
     need(["SCRIPT FLUSH in flight"], "anywhere", EVER),
-    need(["no coordinator"], "group"),
   ),
   "session lost or full": hidden(refusal(/^SESSION(UNKNOWN|FULL|LIMIT) /, "session", SMALL_SESSIONS)),
   "session left behind by a move": hidden({
@@ -206,7 +206,6 @@ const OF_PROXIES: Table = {
   "small session limits reached": inDoubt("the node replies SESSION(UNKNOWN|ACKED) ", SMALL_SESSIONS),
   "reply abandoned by a proxy": inDoubt("the node replies SESSIONACKED .*while its session was idle", SMALL_ROOM),
   "no session left": inDoubt(`${UNSESSIONED} SESSIONLIMIT `, SMALL_SESSIONS),
-  "no sessions yet": inDoubt(`${UNSESSIONED} ERR SHERD_LEVEL_NOT_YET:`, OLD_LEVEL),
   "slot has moved": {
     ...inDoubt("the node replies SESSIONUNKNOWN ", EARLIER_HANDOVER),
     when: ({ hasSessionMoved }) => hasSessionMoved === true,

@@ -1,4 +1,4 @@
-import { assert, crc32, LEVEL_1, latin1, rulesAt, type Slot } from "sherd/core/base";
+import { assert, crc32, latin1, rulesAt, type Slot } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import {
   ABORTED,
@@ -23,7 +23,7 @@ import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { CommandOf } from "./sabotage.ts";
-import { ESCALATED, lsnAt, type NodeWatcher, nextLsnOf, type RowChange, storedRow } from "./watcher.ts";
+import { ESCALATED, type NodeWatcher, nextLsnOf, type RowChange, storedRow } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -112,8 +112,7 @@ function observeRun(spec: CommandSpec, run: Run, watcher: NodeWatcher, component
       const isEscalated = (reply === ABORTED && isEscalatedBy(context)) || exceedsLimitsOfLog(spec, context, reply);
       const effect = isEscalated ? ESCALATED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
       const { group, stateMachine } = replicaOf(context, componentsOf);
-      const lsn = context.level === LEVEL_1 ? lsnAt(context.version, 0) : nextLsnOf(stateMachine.applied);
-      watcher.onEffect(lsn, context.level, group, spec.name, effect, changes);
+      watcher.onEffect(nextLsnOf(stateMachine.applied), group, spec.name, effect, changes);
     }
     return reply === ABORTED ? abortCommand() : reply;
   };

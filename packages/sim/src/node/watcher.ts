@@ -1,4 +1,4 @@
-import { crc32, type GroupId, type Level, type Slot } from "sherd/core/base";
+import { crc32, type GroupId, type Slot } from "sherd/core/base";
 import type { AppliedState } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { BOOTSTRAP } from "sherd/core/raft";
@@ -9,10 +9,7 @@ import type { RaftWatcher } from "./observed-raft.ts";
 
 export const LSNS_PER_ENTRY = 8192;
 
-/**
- * A command's log sequence number (LSN): entry index × `LSNS_PER_ENTRY` + position in the entry. At format level 1, a
- * whole entry is one step and has the LSN of its first command.
- */
+/** A command's log sequence number (LSN): entry index × `LSNS_PER_ENTRY` + position in the entry. */
 export type Lsn = number;
 
 /** The checkers count indexes as if the log began at 1, so that their LSNs are numbers in an old cluster too. */
@@ -42,15 +39,8 @@ export const ESCALATED = "escalated to the coordinator";
 
 /** The events of one node that the checkers observe. */
 export interface NodeWatcher extends RaftWatcher {
-  /** The command at `lsn` took effect. At format level 1, it is any command of the entry at `lsn`. */
-  onEffect(
-    lsn: Lsn,
-    level: Level,
-    group: GroupId,
-    command: string,
-    effect: string,
-    changes: readonly RowChange[],
-  ): void;
+  /** The command at `lsn` took effect. */
+  onEffect(lsn: Lsn, group: GroupId, command: string, effect: string, changes: readonly RowChange[]): void;
   /** A linearizable read has arrived. The caller must call the returned function when the read is served. */
   onRead(slot: Slot, what: string, shard?: GroupId): () => void;
   /** A message is sent to another node. `request` is its request id, if it expects a reply. */

@@ -83,7 +83,7 @@ export class EventWriter {
 
   #event(name: string, key: string, after?: Message, copiesMax = 1): Message {
     const [text, sentMs] = [`${name} ${key}`, this.#world.nowMs];
-    const event = { text, sentMs, isPromised: true, isEvent: true, after, copiesMax, isAcknowledged: false };
+    const event = { text, sentMs, isEvent: true, after, copiesMax, isAcknowledged: false };
     this.#ledger.messages.set(text, event);
     return event;
   }

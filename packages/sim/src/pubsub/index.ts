@@ -1,8 +1,5 @@
 /** The workload that publishes in all ways, with subscribers on each host. Alone, it also causes keyspace events. */
 
-import { rulesAt } from "sherd/core/base";
-import { placementsOf } from "sherd/core/replication/cluster";
-import type { SimHost } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
 import { EventWriter } from "./event-writer.ts";
 import type { Ledger, Message } from "./ledger.ts";
@@ -21,7 +18,6 @@ export class PubSubWorkload implements Workload, Ledger {
   readonly #stage: Stage;
   readonly #publishers: readonly (Publisher | EventWriter)[];
   readonly #subscribers: readonly Subscriber[];
-  #isUpgraded = false;
 
   constructor(stage: Stage) {
     const { world, hosts, profile } = stage;
@@ -36,20 +32,6 @@ export class PubSubWorkload implements Workload, Ledger {
     ];
     const kinds: readonly SubscriberKind[] = isAlone ? ["plain", "active", "of events"] : ["plain", "active"];
     this.#subscribers = hosts.flatMap((host) => kinds.map((kind) => new Subscriber(world, host, this, kind)));
-  }
-
-  /** The promise needs the format level in all groups. A node that was declared dead may not know it yet. */
-  isPromisedOn({ node }: SimHost): boolean {
-    if (node?.components.upgrade.clusterRules.numbersMessages !== true) return false;
-    this.#isUpgraded ||= placementsOf(node.map).every(({ group }) =>
-      this.#stage.hosts.some((host) => rulesAt(host.node?.replicaOf(group)?.stateMachine.level ?? 1).numbersMessages),
-    );
-    return this.#isUpgraded;
-  }
-
-  get isPromisedThroughProxy(): boolean {
-    const running = this.#stage.hosts.filter(({ node }) => node !== undefined);
-    return running.length > 0 && running.every((host) => this.isPromisedOn(host));
   }
 
   get hasDoneEnough(): boolean {
@@ -69,9 +51,8 @@ export class PubSubWorkload implements Workload, Ledger {
     const untilMs = world.nowMs + SETTLING_MS;
     while (world.nowMs < untilMs && this.#subscribers.some(({ missing }) => missing.length > 0)) world.runFor(CHECK_MS);
     for (const subscriber of this.#subscribers) subscriber.check();
-    for (const { isAcknowledged, isPromised, isEvent } of this.messages.values())
-      if (isAcknowledged && isPromised)
-        world.coverage.count(`promised ${isEvent === true ? "event" : "message"} acknowledged`);
+    for (const { isAcknowledged, isEvent } of this.messages.values())
+      if (isAcknowledged) world.coverage.count(`promised ${isEvent === true ? "event" : "message"} acknowledged`);
   }
 
   check(): void {}

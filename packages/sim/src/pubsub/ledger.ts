@@ -6,8 +6,6 @@ export const EVENT_KEY_PREFIX = "event:";
 export interface Message {
   readonly text: string;
   readonly sentMs: number;
-  /** The cluster had the format level of the promise when the message was sent. */
-  readonly isPromised: boolean;
   /** It is a keyspace notification, whose text is the event and the key. It counts as acknowledged once anybody has it. */
   readonly isEvent?: boolean;
   /**
@@ -31,7 +29,4 @@ export interface Message {
 /** What the publishers have sent, by the text of the message. */
 export interface Ledger {
   readonly messages: Map<string, Message>;
-  isPromisedOn(host: SimHost): boolean;
-  /** A proxy may use any running node. */
-  readonly isPromisedThroughProxy: boolean;
 }

@@ -11,15 +11,14 @@ function overtake(cause: "a partition" | "no fault"): Subscriber {
   const { world } = scenario;
   third.referee = new Referee(cluster);
   const messages = new Map<string, Message>();
-  const ledger = { messages, isPromisedOn: () => true, isPromisedThroughProxy: true };
-  const subscriber = new Subscriber(world, third, ledger, "plain");
+  const subscriber = new Subscriber(world, third, { messages }, "plain");
   subscriber.start();
   scenario.runFor(6_000);
 
   const held: (() => void)[] = [];
   if (cause === "a partition") cluster.network.block(second.info.id, third.info.id);
   else intercept(third, second, (deliver) => held.push(deliver));
-  const sent = { sentMs: world.nowMs, isPromised: true, after: undefined, copiesMax: 1, isAcknowledged: true };
+  const sent = { sentMs: world.nowMs, after: undefined, copiesMax: 1, isAcknowledged: true };
   const first = { ...sent, text: "first" };
   messages.set("first", first);
   messages.set("second", { ...sent, text: "second", afterOtherSource: first, publishingHost: second });

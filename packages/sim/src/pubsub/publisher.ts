@@ -179,9 +179,6 @@ export class Publisher {
     const message = {
       text: `${this.#name}:${this.#count}`,
       sentMs: this.#world.nowMs,
-      isPromised: this.#usesProxy
-        ? this.#ledger.isPromisedThroughProxy
-        : this.#ledger.isPromisedOn(this.#host as SimHost),
       get after() {
         return previous?.();
       },

@@ -31,8 +31,6 @@ export class Subscriber {
   #connection: ClientConnection | undefined;
   /** When the present connection's subscriptions were confirmed. */
   #sinceMs = Number.POSITIVE_INFINITY;
-  /** The first time at which the promise held for the present connection's node. */
-  #promisedMs = Number.POSITIVE_INFINITY;
   readonly #copies = new Map<Message, number>();
   /** The missing messages that a later one has overtaken. The connection must end without them, unless a failure has delayed them. */
   readonly #overtakenBy = new Map<Message, Message>();
@@ -62,8 +60,7 @@ export class Subscriber {
 
   #lacks(message: Message): boolean {
     if (message.isEvent === true && !this.#hasEvents) return false;
-    const isOwed = message.isPromised && message.sentMs > Math.max(this.#sinceMs, this.#promisedMs);
-    return isOwed && message.isAcknowledged && !this.#copies.has(message);
+    return message.sentMs > this.#sinceMs && message.isAcknowledged && !this.#copies.has(message);
   }
 
   #violation({ text, isEvent }: Message, what: string): Violation {
@@ -114,7 +111,6 @@ export class Subscriber {
     this.#connection?.close();
     this.#connection = undefined;
     this.#sinceMs = Number.POSITIVE_INFINITY;
-    this.#promisedMs = Number.POSITIVE_INFINITY;
     this.#copies.clear();
     this.#overtakenBy.clear();
     this.start();
@@ -126,8 +122,6 @@ export class Subscriber {
     const [kind, channel, payload] = [textOf(reply.items[0]), textOf(reply.items.at(-2)), textOf(reply.items.at(-1))];
     const text = channel.startsWith(KEYSPACE) ? `${payload} ${channel.slice(KEYSPACE.length)}` : payload;
     const isProxied = this.#connection?.isProxied === true;
-    if (isProxied ? this.#ledger.isPromisedThroughProxy : this.#ledger.isPromisedOn(this.#host))
-      this.#promisedMs = Math.min(this.#promisedMs, nowMs);
     if (kind === "ssubscribe") this.#sinceMs = nowMs;
     if (kind !== "message" && kind !== "smessage" && kind !== "pmessage") return;
     if (this.#isActive && this.#random.chance(0.5)) this.#connection?.send(encode(this.#random.pick(COMMANDS)));

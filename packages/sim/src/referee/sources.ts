@@ -15,7 +15,6 @@ export function stateSource(simHost: SimHost): Source {
     if (releaseLevel < LEVEL_NEWEST) report("level not raised", { host });
     if (node === undefined) return;
     if (node.requestLimits.level < LEVEL_NEWEST) report("level not raised", { host });
-    if (node.map.coordinator === undefined) report("no coordinator", { host });
     if (node.map.reshard !== undefined) report("slots moving", { host });
     if (node.components.dataSize.isFull) report("ceiling exceeded", { host });
     for (const { group, leads, term, stateMachine } of node.replicas()) {

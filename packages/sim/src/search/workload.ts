@@ -145,7 +145,7 @@ export class SearchWorkload implements Workload {
     const what = typeof answer === "string" ? answer : (error?.slice(0, 40) ?? `${asked.command[0]} checked`);
     this.#world.coverage.count(`search: ${what}`);
     if (answer !== undefined) this.history.searches.push({ asked, answer, began, ended });
-    else if (outcomeOf((reply as Failure).error, ["faults", "level", "search"]) !== "refused")
+    else if (outcomeOf((reply as Failure).error, ["faults", "search"]) !== "refused")
       throw new Violation("only expected errors are returned", `${showCommand(asked)}: ${error}`);
     return reply;
   }

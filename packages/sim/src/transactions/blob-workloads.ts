@@ -12,8 +12,7 @@ export class BlobWorkloads {
   readonly #documents: DocumentLists;
 
   /** Some keys of each workload have the hash tag `tag`, so that a run can move them often. */
-  constructor(random: Random, shared: WorkloadOptions, tag: string) {
-    const options = { ...shared, exposures: [...exposuresOf(shared), "level" as const] };
+  constructor(random: Random, options: WorkloadOptions, tag: string) {
     const documents = new DocumentLists(options, tag);
     const copies = new DocumentCopies(options, tag);
     const filters = new BloomFilters(options, tag);

@@ -7,7 +7,7 @@ export const MIGRATION_DATABASE = 7;
 const KEYS_PER_ROUND = 8;
 const RESUME_PROBABILITY = 0.04;
 const SUSPEND_PROBABILITY = 0.3;
-/** The database still has expired keys, or the upgrade is not finished. */
+/** The database still has expired keys. */
 const NOT_EMPTY = "only in an empty database";
 
 /**
@@ -50,11 +50,7 @@ export class Migrations {
     const received = yield { commands };
     const reply = received?.[0]?.reply;
     if (received === undefined || (reply instanceof Failure && reply.message.includes(NOT_EMPTY))) return false;
-    const { outcome } = resultOf(
-      { ...this.#options, exposures: [...exposuresOf(this.#options), "level"] },
-      commands,
-      received,
-    );
+    const { outcome } = resultOf(this.#options, commands, received);
     this.#options.count(`migrations: ${action} ${outcome}`);
     // A late SUSPEND does no harm, because it succeeds only when all keys are gone.
     this.#mayResumeLate ||= outcome === "unknown" && action === "resume";

@@ -35,9 +35,8 @@ const FENCE = `if tonumber(redis.call('get', KEYS[1]) or 0) >= tonumber(ARGV[1])
 export interface CollectionOptions {
   /** Hash tags of two slots in one shard. */
   readonly tags: readonly [string, string];
-  /** Whether the client may send new requests now. `mayCopy` says whether those may copy values. */
+  /** Whether the client may send new requests now. */
   readonly maySend: () => boolean;
-  readonly mayCopy: () => boolean;
 }
 
 const inDatabase = (database: number, argv: Argv): Request =>
@@ -91,7 +90,7 @@ export class CollectionClient {
     this.#phase = "stopped";
   }
 
-  /** Sends the remaining quota of requests (format level 1 has no collections), and then reads all keys completely. */
+  /** Sends the remaining quota of requests, and then reads all keys completely. */
   finish(): void {
     this.#phase = "finishing";
   }
@@ -144,7 +143,7 @@ export class CollectionClient {
   }
 
   #sendDrawn(): void {
-    const situation = { state: this.#states.some, names: this.#names(), mayCopy: this.#options.mayCopy() };
+    const situation = { state: this.#states.some, names: this.#names() };
     const length = 1 + this.#random.below(PIPELINE_MAX);
     const requests = Array.from({ length }, () => this.#bySha(this.#requests.next(situation)));
     this.drawn += length;

@@ -50,7 +50,7 @@ describe.skipIf(version === undefined)("the model", () => {
       const requests = new CollectionRequests(new Random(BigInt(seed)), seed % 4 === 0);
       const state = new Keyspace(HOME_DATABASE);
       for (let step = 0; step < REQUESTS; step += 1) {
-        const request = requests.next({ state, names: { near: ["a", "b", "c"], far: "d" }, mayCopy: true });
+        const request = requests.next({ state, names: { near: ["a", "b", "c"], far: "d" } });
         const [expected, seen] = [execute(state, request), await send(request)];
         if (matches(expected, seen)) continue;
         expect.fail(`seed ${seed}: ${show(request)}\nRedis: ${showReply(seen)}\nmodel: ${showReply(expected)}`);

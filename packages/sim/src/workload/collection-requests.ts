@@ -43,7 +43,6 @@ export interface Situation {
   readonly state: Keyspace;
   readonly names: KeyNames;
   /** Whether commands that copy a value's pages are allowed: COPY, MOVE, and RENAME between slots. */
-  readonly mayCopy: boolean;
 }
 
 const evalOf = ({ lua }: Script, keys: Argv, args: Argv): Argv => ["eval", lua, `${keys.length}`, ...keys, ...args];
@@ -92,7 +91,7 @@ export class CollectionRequests {
       return [evalOf(SCRIPTS.sequence, [situation.names.far], calls)];
     }
     if (choice < 0.3) return [this.#script(situation)];
-    if (choice < 0.33 && situation.mayCopy) return this.#betweenDatabases(situation.names.near[0]);
+    if (choice < 0.33) return this.#betweenDatabases(situation.names.near[0]);
     return [this.#command(situation)];
   }
 
@@ -132,18 +131,17 @@ export class CollectionRequests {
     // Delete a key that has changed its type, because it would make multi-key commands fail for a long time.
     if (kind !== this.#kind && choice < 0.15) return ["del", parts.key];
     if (choice < 0.3) return random.pick(read)(parts);
-    if (choice < 0.38) return this.#onKeys(parts, situation);
+    if (choice < 0.38) return this.#onKeys(parts);
     if (choice < 0.44) return random.pick(store)(parts);
     const adds = size < this.#sizeMax && random.chance(this.#isGrowing || size === 0 ? 0.85 : 0.25);
     return random.pick(adds ? add : remove)(parts);
   }
 
-  #onKeys(parts: Parts, { names, mayCopy }: Situation): Argv {
+  #onKeys(parts: Parts): Argv {
     const { key } = parts;
     const other = parts.other();
     const name = this.#random.pick(["copy", "copy", "copy", "rename", "renamenx", "del", "type", "exists"]);
-    const copies = name === "copy" || (name.startsWith("rename") && (key === names.far) !== (other === names.far));
-    if (name === "type" || (copies && !mayCopy)) return ["type", key];
+    if (name === "type") return ["type", key];
     if (name === "del") return [name, key];
     return name === "copy" && this.#random.chance(0.8) ? [name, key, other, "replace"] : [name, key, other];
   }

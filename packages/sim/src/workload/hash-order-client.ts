@@ -1,8 +1,7 @@
-import { latin1, rulesAt } from "sherd/core/base";
+import { latin1 } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
-import { slotOf } from "./call.ts";
 import { Caller } from "./caller.ts";
 import type { Recorder } from "./recorder.ts";
 
@@ -20,27 +19,14 @@ end`;
  * taken effect.
  */
 export class HashOrderClient extends Caller {
-  readonly #hosts: readonly SimHost[];
   readonly #world: World;
-  #hasLevel = false;
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
     super("hash order", name, [20, 300], world, hosts, recorder);
-    this.#hosts = hosts;
     this.#world = world;
   }
 
-  #keepsOrder(key: string): boolean {
-    return this.#hosts.some(({ node }) => {
-      const group = node?.shardOf(slotOf(key));
-      const replica = group === undefined ? undefined : node?.replicaOf(group);
-      return replica?.leads === true && rulesAt(replica.stateMachine.level).keepsInsertionOrder;
-    });
-  }
-
   protected choose(): readonly (readonly [string, ...string[]])[] {
-    this.#hasLevel ||= ORDERED_KEYS.every((key) => this.#keepsOrder(key));
-    if (!this.#hasLevel) return [["ping"]];
     const { random } = this;
     const [key, other] = random.chance(0.5) ? ORDERED_KEYS : [ORDERED_KEYS[1], ORDERED_KEYS[0]];
     const field = (): string => random.pick(FIELDS);

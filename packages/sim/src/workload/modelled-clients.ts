@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_1, LEVEL_2, LEVEL_3, type Level, type Slot } from "sherd/core/base";
+import { type GroupId, type Slot } from "sherd/core/base";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
@@ -39,11 +39,6 @@ export class ModelledClients {
   readonly #options: ModelledOptions;
   readonly #users: readonly CollectionClient[];
   readonly #hasQueues: boolean;
-  /**
-   * The highest format level that any replica of each shard has reached. Later commands are applied at this level or
-   * above.
-   */
-  readonly #levels: Map<GroupId, Level> = new Map();
   #rounds = 0;
   #round: QueueRound | undefined;
   #isStopped = false;
@@ -71,9 +66,7 @@ export class ModelledClients {
     }
     const user: CollectionClient = new CollectionClient(name, this.#dependencies, {
       tags: [near, far],
-      maySend: () => user.drawn < recorder.operations * REQUESTS_PER_OPERATION && this.#hasLevel(near, LEVEL_2),
-      // At format level 2, the copy of a collection that has shrunk may share its pages with another collection.
-      mayCopy: () => this.#hasLevel(near, LEVEL_3),
+      maySend: () => user.drawn < recorder.operations * REQUESTS_PER_OPERATION,
     });
     return user;
   }
@@ -83,20 +76,11 @@ export class ModelledClients {
   }
 
   /** Returns the status of the running replicas of the key's shard. */
-  #replicasOf(key: string): { readonly level: Level; readonly term: number }[] {
+  #replicasOf(key: string): { readonly term: number }[] {
     const shard = this.#shardOf(key);
     return this.#options.hosts.flatMap(
       ({ node }) => node?.status().groups.filter(({ group }) => group === shard) ?? [],
     );
-  }
-
-  #hasLevel(key: string, wanted: Level): boolean {
-    const shard = this.#shardOf(key);
-    const known = this.#levels.get(shard) ?? LEVEL_1;
-    if (known >= wanted) return true;
-    const reached = Math.max(known, ...this.#replicasOf(key).map(({ level }) => level));
-    this.#levels.set(shard, reached);
-    return reached >= wanted;
   }
 
   start(): void {
@@ -115,7 +99,7 @@ export class ModelledClients {
 
   #playRounds(): void {
     if (this.#isStopped) return;
-    if (this.#round?.isOver !== false && this.#hasLevel(this.#nextTag, LEVEL_2)) {
+    if (this.#round?.isOver !== false) {
       this.#round = new QueueRound(this.#nextTag, this.#dependencies);
       this.#rounds += 1;
       this.#round.start();

@@ -6,7 +6,7 @@ const STEP_MS = [50, 600] as const;
 const SATURATION_PROBABILITY = 0.04;
 
 /**
- * Keeps changing the cluster's `ordered-pipelines` and `paged-scans`, also before an upgrade has finished. Now and then
+ * Keeps changing the cluster's `ordered-pipelines` and `paged-scans`. Now and then
  * it tells a node that the coordinator is saturated, which the few clients of a run could not cause.
  */
 export function changeOrderModes(world: World, hosts: readonly SimHost[], hasEnded: () => boolean): void {

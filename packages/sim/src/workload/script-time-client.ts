@@ -20,7 +20,7 @@ for _, key in ipairs(KEYS) do
 end
 return isRepeated`;
 
-/** Checks that no two scripts on a key get the same `TIME`, on a shard or the coordinator. Its runs must start at level 9. */
+/** Checks that no two scripts on a key get the same `TIME`, on a shard or the coordinator. */
 export class ScriptTimeClient extends Caller {
   readonly #world: World;
 

@@ -61,9 +61,6 @@ export class EventListener extends PushClient {
 
   protected setUp(): readonly Command[] {
     return [
-      // This fails until the cluster is at format level 3, where CONFIG SET would succeed without effect.
-      ["client", "tracking", "on", "optin"],
-      ["client", "tracking", "off"],
       ["config", "set", "notify-keyspace-events", this.#setting],
       ["psubscribe", `${CHANNEL}${PREFIX}*`],
     ];

@@ -1,65 +1,47 @@
-import { keySlot } from "@sherd/client/protocol";
-import { LEVEL_3, latin1, latin1Bytes, slot } from "sherd/core/base";
+import { latin1 } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import { NodeSessions } from "sherd/core/execution/state-machine";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
+import { slotOf } from "./call.ts";
 import { Caller } from "./caller.ts";
 import type { Recorder } from "./recorder.ts";
 
 type Commands = readonly (readonly [string, ...string[]])[];
 
-/** A client that checks a guarantee of format level 3. It sends only PING until its key's shard has that level. */
-abstract class Level3Client extends Caller {
-  protected readonly key: string;
-  readonly #hosts: readonly SimHost[];
-  #isAtLevel3 = false;
+const PAUSE_MS = [20, 300] as const;
 
-  constructor(kind: string, name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
-    super(kind, name, [20, 300], world, hosts, recorder);
-    this.key = `${kind}-${name}`;
+/** Sends SHERD.ONCE with the id of a node's session, and expects the reply that there is no such session. */
+export class SessionIntruder extends Caller {
+  protected override readonly isDirect = true;
+  protected override readonly provokes = "SESSIONUNKNOWN";
+  readonly #key: string;
+  readonly #hosts: readonly SimHost[];
+
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
+    super("intruder", name, PAUSE_MS, world, hosts, recorder);
+    this.#key = `intruder-${name}`;
     this.#hosts = hosts;
   }
 
-  /** `sessionIds` are the ids of the sessions in which nodes forward writes to the shard. */
-  protected abstract commands(sessionIds: readonly string[]): Commands;
-  protected abstract checkAtLevel3(reply: Reply, isLast: boolean): void;
+  /** Returns the ids of the sessions in which nodes forward writes to the key's shard. */
+  #sessionIds(): string[] {
+    for (const { node, store } of this.#hosts) {
+      const group = node?.shardOf(slotOf(this.#key));
+      if (group === undefined || node?.replicaOf(group)?.leads !== true) continue;
+      const rows = store?.keyspaces.find((keyspace) => keyspace.group === group)?.systemNames(NodeSessions.rowPrefix);
+      return (rows ?? []).map((name) => name.slice(NodeSessions.rowPrefix.length));
+    }
+    return [];
+  }
 
   protected choose(): Commands {
-    const keysSlot = slot(keySlot(latin1Bytes(this.key)));
-    for (const { node, store } of this.#hosts) {
-      const group = node?.shardOf(keysSlot);
-      const replica = group === undefined ? undefined : node?.replicaOf(group);
-      if (replica?.leads !== true || replica.stateMachine.level < LEVEL_3) continue;
-      const rows =
-        store?.keyspaces.find((keyspace) => keyspace.group === group)?.systemNames(NodeSessions.rowPrefix) ?? [];
-      this.#isAtLevel3 = true;
-      return this.commands(rows.map((name) => name.slice(NodeSessions.rowPrefix.length)));
-    }
-    this.#isAtLevel3 = false;
-    return [["ping"]];
-  }
-
-  protected checkReply(reply: Reply, isLast: boolean): void {
-    if (this.#isAtLevel3) this.checkAtLevel3(reply, isLast);
-  }
-}
-
-/** Sends SHERD.ONCE with the id of a node's session, and expects the reply that there is no such session. */
-export class SessionIntruder extends Level3Client {
-  protected override readonly isDirect = true;
-  protected override readonly provokes = "SESSIONUNKNOWN";
-
-  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
-    super("intruder", name, world, hosts, recorder);
-  }
-
-  protected commands(sessionIds: readonly string[]): Commands {
+    const sessionIds = this.#sessionIds();
     const id = sessionIds.length === 0 ? "1" : this.random.pick(sessionIds);
-    return [["sherd.once", id, String(1 + this.random.below(200)), "1", "set", this.key, "1"]];
+    return [["sherd.once", id, String(1 + this.random.below(200)), "1", "set", this.#key, "1"]];
   }
 
-  protected checkAtLevel3(reply: Reply): void {
+  protected checkReply(reply: Reply): void {
     if (reply.type === "error" && (reply.kind === "SESSIONUNKNOWN" || !reply.kind.startsWith("SESSION"))) return;
     const answer = reply.type === "error" ? reply.kind : reply.type;
     throw new Violation("a client cannot use a node's session", `${this.name} was answered with ${answer}`);
@@ -77,16 +59,18 @@ const CREATE_AND_DELETE = "redis.call('hset', KEYS[1], 'f', 1) redis.call('del',
  * Watches a hash that then changes without getting a new version: by SWAPDB, because a field expires, or because it is
  * created and deleted again. If two reads between WATCH and EXEC differ, EXEC must abort.
  */
-export class SilentChangeWatcher extends Level3Client {
+export class SilentChangeWatcher extends Caller {
+  readonly #key: string;
   #rounds = 0;
   #replies: Reply[] = [];
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
-    super("watcher", name, world, hosts, recorder);
+    super("watcher", name, PAUSE_MS, world, hosts, recorder);
+    this.#key = `watcher-${name}`;
   }
 
-  protected commands(): Commands {
-    const { key, random } = this;
+  protected choose(): Commands {
+    const [key, { random }] = [this.#key, this];
     this.#replies = [];
     this.#rounds += 1;
     if (this.#rounds % 8 === 0) return this.#createAndDeleteAtOnce();
@@ -108,7 +92,7 @@ export class SilentChangeWatcher extends Level3Client {
 
   /** Every other time, the script has a second key, which may be in another shard. */
   #createAndDeleteAtOnce(): Commands {
-    const { key } = this;
+    const key = this.#key;
     return [
       ["select", DATABASES[0]],
       ["del", key],
@@ -123,7 +107,7 @@ export class SilentChangeWatcher extends Level3Client {
   }
 
   #createAndDelete(): Commands {
-    const { key } = this;
+    const key = this.#key;
     return [
       ["select", DATABASES[0]],
       ["del", key],
@@ -138,7 +122,7 @@ export class SilentChangeWatcher extends Level3Client {
     ];
   }
 
-  protected checkAtLevel3(reply: Reply, isLast: boolean): void {
+  protected checkReply(reply: Reply, isLast: boolean): void {
     this.#replies.push(reply);
     if (!isLast || reply.type !== "array" || this.#replies.some(({ type }) => type === "error")) return;
     const [before, after] = [this.#replies[3], this.#replies[5]].map((read) =>
