@@ -1,6 +1,6 @@
 import { createHmac, randomInt } from "node:crypto";
 import { performance } from "node:perf_hooks";
-import { deflateRaw, inflateRaw, crc32 as zlibCrc32 } from "node:zlib";
+import { inflateRaw, crc32 as zlibCrc32 } from "node:zlib";
 import { SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import { type AcceptSlices, acceptSlices } from "./accept-slices.ts";
@@ -13,9 +13,6 @@ export interface HostEnvOptions {
   readonly requestIteration: () => void;
 }
 
-/** The fastest setting, because clients wait while chunks are compressed. */
-const DEFLATE_LEVEL = 1;
-
 /** The `Env` of a real node. */
 export function platformEnv(options: HostEnvOptions): Env {
   return {
@@ -25,12 +22,6 @@ export function platformEnv(options: HostEnvOptions): Env {
     hmac: (key, bytes) => createHmac("sha256", key).update(bytes).digest(),
     checksum: (bytes, seed = 0) => zlibCrc32(bytes, seed),
     latin1: (bytes) => Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length),
-    deflate: (bytes, done) => {
-      deflateRaw(bytes, { level: DEFLATE_LEVEL }, (error, compressed) => {
-        if (error !== null) options.fatal(error);
-        done(compressed);
-      });
-    },
     inflate: (bytes, bytesMax, done) => {
       // Corrupt or oversized input is the sender's fault, so it is reported to the caller and is not fatal.
       inflateRaw(bytes, { maxOutputLength: bytesMax }, (error, plain) => done(error === null ? plain : undefined));

@@ -71,8 +71,8 @@ export const networkHealthBugs: readonly Bug[] = withProfile(POOR_LINKS, [
     what: "all messages of a full link wait in one lane",
     make: () =>
       patched(SendQueue, ({ push }) => ({
-        push(stream, _lane, ...rest) {
-          return push.call(this, stream, 1, ...rest);
+        push(_lane, ...rest) {
+          return push.call(this, 1, ...rest);
         },
       })),
     breaks: "a full link causes no election",

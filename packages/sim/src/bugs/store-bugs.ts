@@ -266,20 +266,16 @@ export function snapshotsMixed(): Sabotage {
     },
     store: (store) => {
       const openSnapshot = store.openSnapshot.bind(store);
-      store.openSnapshot = (keyspace, done, level) =>
-        openSnapshot(
-          keyspace,
-          (reader) => {
-            const renew = renewLast;
-            const seek = reader.seek.bind(reader);
-            reader.seek = (chunk) => {
-              if (chunk > 0) renew();
-              seek(chunk);
-            };
-            done(reader);
-          },
-          level,
-        );
+      store.openSnapshot = (keyspace, done) =>
+        openSnapshot(keyspace, (reader) => {
+          const renew = renewLast;
+          const seek = reader.seek.bind(reader);
+          reader.seek = (chunk) => {
+            if (chunk > 0) renew();
+            seek(chunk);
+          };
+          done(reader);
+        });
       return store;
     },
   };

@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import { deflateRawSync, inflateRawSync, crc32 as zlibCrc32 } from "node:zlib";
+import { inflateRawSync, crc32 as zlibCrc32 } from "node:zlib";
 import { latin1, SherdError } from "sherd/core/base";
 import type { Engine, EngineBatch, EngineSnapshot, Env } from "sherd/core/env";
 import { lz4 } from "sherd/platform/leveldb";
@@ -83,12 +83,6 @@ export class SimEnv implements Env {
       return lz4.decompress(bytes, bytesMax);
     },
   };
-
-  deflate(bytes: Uint8Array, done: (compressed: Uint8Array) => void): void {
-    this.#process.request("compress");
-    const compressed = new Uint8Array(deflateRawSync(bytes));
-    this.#later(COMPRESS_MS, () => done(compressed));
-  }
 
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void {
     this.#process.request("decompress");

@@ -29,16 +29,14 @@ function shrink(model: Model): void {
   expect(model.map.nodes.size).toBe(3);
 }
 
-test.each([
-  [true, false],
-  [false, true],
-])("if the map lists intact replicas (%s), scaling to five nodes and back casts doubt: %s", (lists, isDoubtful) => {
-  const model = Object.assign(new Model(3, 6, 3), { listsIntactReplicas: lists });
+test("scaling to five nodes and back casts doubt only in an old map, which lists no intact replicas", () => {
+  const model = new Model(3, 6, 3);
   const bases = basesOf(model.map);
   grow(model);
   shrink(model);
-  expect(reasonsOf(bases, model.map).length > 0).toBe(isDoubtful);
-  expect(model.map.membership?.removedIntact !== undefined).toBe(lists);
+  expect(reasonsOf(bases, model.map)).toEqual([]);
+  const { removedIntact: _, ...membership } = model.map.membership!;
+  expect(reasonsOf(bases, { ...model.map, membership })).not.toEqual([]);
 });
 
 test("a corrupt replica that was rebuilt on its node casts doubt on its base only", () => {

@@ -16,11 +16,12 @@ import { KIB, MIB } from "./units.ts";
  */
 export const KEY_BYTES_MAX: number = 16 * KIB;
 /**
- * The maximum length of a value below format level 3, where a value must fit into one log entry, one WAL frame and one
- * row. Such rows outlive an upgrade, so at every level this is the longest string that one row may hold. From level 3
- * on, long values are split into pages, and the limits are in `string-limits.ts`.
+ * The longest string that one row may hold. Only entries below format level 3 have written such rows. From level 3 on,
+ * long values are split into pages, and the limits are in `string-limits.ts`.
  */
-export const LEVEL_2_VALUE_BYTES_MAX: number = 8 * MIB;
+export const ROW_VALUE_BYTES_MAX: number = 8 * MIB;
+/** The maximum length of a value below format level 3, where it must fit into one log entry, WAL frame and row. */
+export const LEVEL_2_VALUE_BYTES_MAX: number = ROW_VALUE_BYTES_MAX;
 /**
  * The maximum size of a reply below format level 3. Such a reply is forwarded between nodes in one frame
  * (PEER_FRAME_BYTES_MAX is twice this size).

@@ -21,8 +21,6 @@ export interface Env {
   checksum(bytes: Uint8Array, seed?: number): number;
   /** Decodes latin1, with the same result as `base/text` but possibly faster. */
   latin1(bytes: Uint8Array): string;
-  /** Compresses with raw deflate, off the main thread. */
-  deflate(bytes: Uint8Array, done: (compressed: Uint8Array) => void): void;
   /** Decompresses. The result is undefined if the input is corrupt or would expand beyond `bytesMax`. */
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void;
   readonly lz4: Lz4;

@@ -182,7 +182,7 @@ export interface NodeApi {
   ): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
-  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "checkDemotion" | "demote">;
+  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "demote">;
   readonly loadGuard: LoadGuard;
   /** Takes the time up to which a standby has the writes of its source, and ends a load. */
   reportStandbyTime(report: StandbyReport, done: (reply: Reply) => void): void;

@@ -1,11 +1,11 @@
 import { MIB, type NodeId, PEER_FRAME_BYTES_TARGET } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { CurrentMap } from "../replication/cluster/index.ts";
-import { encodePublished, type Published } from "../replication/messages/index.ts";
+import { type Published } from "../replication/messages/index.ts";
 
 /**
  * Pub/sub messages to a peer are dropped while more than this many bytes are queued for it. The limit bounds the delay
- * of Raft messages on the same link. `pubsub/` notices the loss of a numbered message.
+ * of Raft messages on the same link. `pubsub/` notices the loss of a message.
  */
 export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
@@ -37,31 +37,12 @@ export class Broadcast {
     this.#listeners.push(listener);
   }
 
-  /** `encodedFor` may give a node another encoding of the message. */
-  publish(published: Published, encodedFor?: (node: NodeId) => Uint8Array | undefined): void {
-    let plain: Uint8Array | undefined;
-    this.#sendToPeers((node) => {
-      const own = encodedFor?.(node);
-      if (own !== undefined) return own;
-      plain ??= encodePublished(published);
-      return plain;
-    });
-  }
-
   /** Sends an encoded message, which the caller must never modify. */
   send(message: Uint8Array): void {
-    this.#sendToPeers(() => message);
-  }
-
-  #sendToPeers(encodedFor: (node: NodeId) => Uint8Array): void {
     const { self, env, links, map } = this.#deps;
-    let message: Uint8Array | undefined;
-    for (const node of map.current.nodes.keys()) {
-      if (node === self) continue;
-      message = encodedFor(node);
-      links.send(node, message, PUBLISHED_QUEUE_BYTES_MAX, true);
-    }
-    if (message === undefined) return;
+    const { nodes } = map.current;
+    if (nodes.size === (nodes.has(self) ? 1 : 0)) return;
+    for (const node of nodes.keys()) if (node !== self) links.send(node, message, PUBLISHED_QUEUE_BYTES_MAX, true);
     this.#unwrittenBytes += message.length;
     if (this.#unwrittenBytes >= PEER_FRAME_BYTES_TARGET) {
       // Write now instead of at the end of the iteration. Otherwise a burst of messages would fill the queue of a link

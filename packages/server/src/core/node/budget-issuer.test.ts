@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { LEVEL_NEWEST } from "../base/index.ts";
 import { ADMISSION_LIMITS, BUDGET_TICKS } from "../execution/admission/index.ts";
 import { BudgetIssuer } from "./budget-issuer.ts";
 
@@ -16,7 +15,6 @@ class Leader {
       replicas: new Map([[1, { group: 1, leads: true, unappliedBytes: 1, hasRecentMisses, requests: { applyRate } }]]),
       admission: { limits: ADMISSION_LIMITS },
       writeBudgets: { keepOnly: () => {}, of: () => ({ limit: (writesMax: number) => this.budgets.push(writesMax) }) },
-      upgrade: { levels: { inForce: LEVEL_NEWEST } },
     } as never);
   }
 

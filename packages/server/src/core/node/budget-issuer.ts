@@ -1,10 +1,9 @@
-import { type GroupId, type NodeId, rulesAt } from "../base/index.ts";
+import { type GroupId, type NodeId } from "../base/index.ts";
 import type { PeerLinks } from "../env/index.ts";
 import { type AdmissionLimits, BUDGET_TICKS, type WriteBudgets } from "../execution/admission/index.ts";
 import type { CurrentMap } from "../replication/cluster/index.ts";
 import { encodeWriteBudgets, type ShardBudget } from "../replication/messages/index.ts";
 import type { ApplyRate } from "../replication/replica/index.ts";
-import type { Upgrade } from "../replication/upgrade/index.ts";
 
 /** A larger budget would make no difference, because a node limits its clients' commands in flight anyway. */
 const WRITES_MAX = 65_536;
@@ -41,14 +40,12 @@ interface Dependencies {
   readonly replicas: ReadonlyMap<GroupId, MeasuredReplica>;
   readonly admission: { readonly limits: AdmissionLimits };
   readonly writeBudgets: WriteBudgets;
-  readonly upgrade: Pick<Upgrade, "levels">;
 }
 
 /**
  * Tells each node how many writes its clients may have in flight to the shards that this node leads. Together they get
  * what the leader applies in `backlogMs`, at its measured rate. They also get what it applies while a write travels and
- * is committed, so that distant nodes and slow disks cost no throughput. Below format level 8, only this node's own
- * clients are limited.
+ * is committed, so that distant nodes and slow disks cost no throughput.
  */
 export class BudgetIssuer {
   readonly #deps: Dependencies;
@@ -60,7 +57,7 @@ export class BudgetIssuer {
   }
 
   tick(nowMs: number): void {
-    const { self, links, map, replicas, writeBudgets, upgrade } = this.#deps;
+    const { self, links, map, replicas, writeBudgets } = this.#deps;
     writeBudgets.keepOnly(map.current.shards);
     const due: MeasuredReplica[] = [];
     // Followers measure too, so that a new leader knows its rate. A leader that makes no progress renews no budget, so
@@ -79,7 +76,6 @@ export class BudgetIssuer {
       this.#issued.set(replica, { writesMax, ticks: 0 });
       writeBudgets.of(group).limit(writesMax);
     }
-    if (!rulesAt(upgrade.levels.inForce).sendsWriteBudgets) return;
     for (const node of map.current.nodes.keys()) {
       if (node === self || !links.isUp(node)) continue;
       const roundTripMs = links.healthOf(node)?.roundTripMs ?? 0;

@@ -5,7 +5,6 @@ import {
   type GroupId,
   index,
   type NodeId,
-  rulesAt,
   SherdError,
   utf8,
   utf8Bytes,
@@ -33,7 +32,7 @@ import type { NodeOptions } from "./options.ts";
 const divergedMarkerOf = (keyspace: Keyspace): string =>
   `diverged-${keyspace.group}-${keyspace.replica}-${forcedTermOf(keyspace)}`;
 
-type Options = Pick<NodeOptions, "self" | "env" | "disk" | "log" | "levels">;
+type Options = Pick<NodeOptions, "self" | "env" | "disk" | "log">;
 
 interface Dependencies {
   readonly map: CurrentMap;
@@ -47,8 +46,8 @@ const EARLIER_TERMS = 8;
 const REQUEST_INTERVAL_MS = 250;
 
 /** Whether a removed replica has rows to lose, and a group with which it can compare its history. */
-const needsComparison = ({ levels }: Options, map: ClusterMap, { group, corruption }: Keyspace): boolean =>
-  rulesAt(levels.minPeerLevel).comparesHistories && corruption === undefined && !isShardRemoved(map, group);
+const needsComparison = (map: ClusterMap, { group, corruption }: Keyspace): boolean =>
+  corruption === undefined && !isShardRemoved(map, group);
 
 /** Whether a removed replica may be deleted without being opened. Otherwise `requestDeletion` decides later. */
 export function mayDeleteAtStart(options: Options & Pick<NodeOptions, "map">, keyspace: Keyspace): boolean {
@@ -57,7 +56,7 @@ export function mayDeleteAtStart(options: Options & Pick<NodeOptions, "map">, ke
   if (map.recovery?.isRunning === true) return true;
   if (disk.readFile(divergedMarkerOf(keyspace)) !== undefined) return false;
   // Rows without a log are left over from a deletion that a crash has interrupted.
-  return !log.recovered.has(keyspace.group) || !needsComparison(options, map, keyspace);
+  return !log.recovered.has(keyspace.group) || !needsComparison(map, keyspace);
 }
 
 /**
@@ -85,15 +84,10 @@ export class HistoryGuard {
     return this.#diverged;
   }
 
-  /** Whether all nodes understand histories. */
-  get isExchanged(): boolean {
-    return rulesAt(this.#options.levels.minPeerLevel).comparesHistories;
-  }
-
   /** Returns the message with the history of the local replica, without its first `skippedTerms`. */
   attach(group: GroupId, message: Uint8Array, skippedTerms = 0): Uint8Array {
     const replica = this.#deps.replicas.get(group);
-    if (replica === undefined || !this.isExchanged) return message;
+    if (replica === undefined) return message;
     const { committed, terms } = replica.history;
     return encodeHistory(
       { group, replica: replica.id, term: replica.term, committed, terms: terms.slice(skippedTerms) },
@@ -123,7 +117,7 @@ export class HistoryGuard {
     const { self, env } = this.#options;
     const { map, links } = this.#deps;
     if (replica.stopped !== undefined) return !replica.hasDiverged;
-    if (this.#redundant.has(replica) || !needsComparison(this.#options, map.current, replica.keyspace)) return true;
+    if (this.#redundant.has(replica) || !needsComparison(map.current, replica.keyspace)) return true;
     const { voters, votersOutgoing, learners } = replica.stateMachine.applied.confState;
     if (![...voters, ...votersOutgoing, ...learners].includes(replica.id)) return true;
     const nowMs = env.monotonicMs();
@@ -138,8 +132,7 @@ export class HistoryGuard {
   onRequest(from: NodeId, group: GroupId): void {
     const replica = this.#deps.replicas.get(group);
     if (replica === undefined || replica.stopped !== undefined || replica.corruption !== undefined) return;
-    if (this.isExchanged && !this.#requestedMs.has(replica))
-      this.#deps.links.send(from, this.attach(group, EMPTY_BYTES));
+    if (!this.#requestedMs.has(replica)) this.#deps.links.send(from, this.attach(group, EMPTY_BYTES));
   }
 
   onReply(report: HistoryReport): void {

@@ -1,14 +1,12 @@
 import {
   type GroupId,
   type LargeRequestLimits,
-  META_GROUP,
   type NodeId,
   REPLY_BYTES_MAX,
   type RequestLimits,
   type Rules,
   requestLimitsAt,
   rulesAt,
-  SherdError,
   type Slot,
 } from "../base/index.ts";
 import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
@@ -17,7 +15,6 @@ import {
   type CommandSpec,
   type ErrorReply,
   type ExceptionHandler,
-  err,
   noEffectError,
   OK,
   type Reply,
@@ -32,7 +29,6 @@ import {
   coordinatorOf,
   type ParameterValues,
   shardInfoOf,
-  storableSettings,
 } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
@@ -46,12 +42,7 @@ import { ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import { ArchiveSource } from "./archive/source.ts";
 import type { StandbyReport } from "./archive/standby-lag.ts";
 import { WriteGate } from "./catch-up/index.ts";
-import {
-  CANNOT_COMPARE,
-  type ChangeMembers,
-  type ReshardCompletion,
-  type ReshardRequest,
-} from "./cluster-map/operator-changes.ts";
+import { type ChangeMembers, type ReshardCompletion, type ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
@@ -224,11 +215,10 @@ export class Node implements NodeApi {
   }
 
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {
-    const shard = shardInfoOf(this.map, group);
-    if (shard === undefined || this.recovery.isHalted) return complete(undefined);
+    if (shardInfoOf(this.map, group) === undefined || this.recovery.isHalted) return complete(undefined);
     const request: Request = {
       spec: this.components.progressCommand,
-      ...progressQueryOf(shard, coordinatorOf(this.map) !== undefined),
+      ...progressQueryOf(group),
       redirect: false,
       allowStale: false,
       complete: (reply) => complete(decodeProgress(reply)),
@@ -280,13 +270,11 @@ export class Node implements NodeApi {
   }
 
   changeSettings(
-    given: Partial<ClusterSettings>,
+    settings: Partial<ClusterSettings>,
     complete: (reply: Reply) => void,
     isStandbyWriter = false,
     parameters?: ParameterValues,
   ): void {
-    const settings = storableSettings(given, clusterRules(this.components));
-    if (typeof settings === "string") return complete(err(new SherdError("SHERD_LEVEL_NOT_YET", settings).message));
     const { readOnly, ...others } = settings;
     if (readOnly === false)
       return this.readOnly.allowWrites({ settings: others, parameters }, isStandbyWriter, complete);
@@ -301,8 +289,7 @@ export class Node implements NodeApi {
   }
 
   changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {
-    if (clusterRules(this.components).comparesReplicas) this.components.mapChanges.changeComparison(change, complete);
-    else complete(CANNOT_COMPARE);
+    this.components.mapChanges.changeComparison(change, complete);
   }
 
   recordBackup(atMs: number, complete: (reply: Reply) => void): void {
@@ -322,10 +309,8 @@ export class Node implements NodeApi {
   }
 
   skipCommand(order: SkipOrder, complete: (reply: Reply) => void): void {
-    const { mapChanges, stopReports, hints } = this.components;
-    const level = Math.max(this.replicaOf(META_GROUP)?.stateMachine.level ?? 0, hints.reportedLevelOf(META_GROUP));
-    const isUpgraded = rulesAt(level).skipsFailedCommands;
-    mapChanges.edit((map) => planSkip(map, order, stopReports.reachableMembersOf(order.group), isUpgraded), complete);
+    const { mapChanges, stopReports } = this.components;
+    mapChanges.edit((map) => planSkip(map, order, stopReports.reachableMembersOf(order.group)), complete);
   }
 
   finishUpgrade(without: readonly string[]): string | undefined {

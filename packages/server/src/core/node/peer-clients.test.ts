@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { LEVEL_NEWEST, nodeId, TICK_MS } from "../base/index.ts";
+import { nodeId, TICK_MS } from "../base/index.ts";
 import { PeerClients, PUBLISH_COUNT_MS_MAX } from "./peer-clients.ts";
 
 const [SELF, PEER] = [nodeId("1".repeat(40)), nodeId("2".repeat(40))];
@@ -11,7 +11,6 @@ function ask() {
     env: { requestIteration() {}, monotonicMs: () => 0 },
     links: { send() {}, isUp: () => true },
     map: { current: { nodes: new Set([SELF, PEER]) } },
-    upgrade: { levelOf: () => LEVEL_NEWEST },
     numbers: { next: () => 1 },
   } as unknown as ConstructorParameters<typeof PeerClients>[0]);
   const done = vi.fn();

@@ -1,15 +1,7 @@
-import { type NodeId, rulesAt, TICK_MS } from "../base/index.ts";
+import { type NodeId, TICK_MS } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { CurrentMap } from "../replication/cluster/index.ts";
-import {
-  encodePublished,
-  encodeQuery,
-  MessageTag,
-  type Published,
-  type QueryMessage,
-} from "../replication/messages/index.ts";
-import type { Upgrade } from "../replication/upgrade/index.ts";
-import type { Broadcast } from "./broadcast.ts";
+import { encodeQuery, MessageTag, type QueryMessage } from "../replication/messages/index.ts";
 import { QUERY_REPLY_BYTES_MAX } from "./peer-queries.ts";
 import { QUIESCENT_TICK_INTERVAL } from "./tick-schedule.ts";
 import type { UniqueNumbers } from "./unique-numbers.ts";
@@ -41,9 +33,7 @@ interface PeerClientsDependencies {
   readonly env: Pick<Env, "requestIteration" | "monotonicMs">;
   readonly links: Pick<PeerLinks, "send" | "isUp">;
   readonly map: CurrentMap;
-  readonly upgrade: Pick<Upgrade, "levelOf">;
   readonly numbers: Pick<UniqueNumbers, "next">;
-  readonly broadcast: Broadcast;
 }
 
 export type PeerClientsApi = Pick<PeerClients, "answerWith" | "obstacle" | "ask">;
@@ -74,14 +64,13 @@ export class PeerClients {
     if (!nodes.has(this.#deps.self)) return "this node is not a member of the cluster";
     const peers = this.#connectedPeers();
     if (2 * (peers.length + 1) < nodes.size) return `this node reaches only ${peers.length + 1} of ${nodes.size} nodes`;
-    const older = peers.find((node) => !this.#canAnswer(node));
-    return older && `node ${nodes.get(older)?.name} has just connected, or runs a release before 0.6.0`;
+    return undefined;
   }
 
   /** Sends a JSON value to the peers, or `only` to some. Returns false, and never calls `done`, if none is to be awaited. */
   ask(query: unknown, done: Completion, only?: readonly NodeId[], msMax: number = CLIENT_QUERY_MS_MAX): boolean {
     const { numbers, links, env } = this.#deps;
-    const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node) && only?.includes(node) !== false);
+    const peers = this.#connectedPeers().filter((node) => only?.includes(node) !== false);
     const id = numbers.next();
     const message = encodeQuery(MessageTag.clientQuery, { id, body: query });
     for (const node of peers) links.send(node, message, QUERY_REPLY_BYTES_MAX);
@@ -89,18 +78,9 @@ export class PeerClients {
     return this.#await(id, peers, msMax, done);
   }
 
-  /** Publishes a message without a number, and counts the deliveries that the peers confirm. `done` may be called at once. */
-  publish(published: Published, done: (deliveries: number) => void): void {
-    const id = this.#deps.numbers.next();
-    const counted = encodePublished(published, id);
-    this.#deps.broadcast.publish(published, (node) => (this.#canAnswer(node) ? counted : undefined));
-    const onCounts: Completion = (counts) => done(counts.reduce<number>((sum, count) => sum + Number(count), 0));
-    if (!this.awaitDeliveries(id, onCounts)) done(0);
-  }
-
   /** Collects the replies to a pub/sub message that has been sent with this id. The result is like that of `ask`. */
   awaitDeliveries(id: number, done: Completion): boolean {
-    const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node) && !this.#late.has(node));
+    const peers = this.#connectedPeers().filter((node) => !this.#late.has(node));
     return this.#await(id, peers, PUBLISH_COUNT_MS_MAX, done);
   }
 
@@ -108,10 +88,6 @@ export class PeerClients {
     let answer: unknown;
     for (const answerer of this.#answerers) answer ??= answerer(body);
     this.reply(from, id, answer ?? null);
-  }
-
-  onPublished(from: NodeId, id: number, published: Published): void {
-    this.reply(from, id, this.#deps.broadcast.receive(published));
   }
 
   onReply(from: NodeId, { id, body }: QueryMessage): void {
@@ -160,10 +136,5 @@ export class PeerClients {
   #connectedPeers(): NodeId[] {
     const { self, map, links } = this.#deps;
     return [...map.current.nodes.keys()].filter((node) => node !== self && links.isUp(node));
-  }
-
-  #canAnswer(node: NodeId): boolean {
-    const level = this.#deps.upgrade.levelOf(node);
-    return level !== undefined && rulesAt(level).answersClientQueries;
   }
 }

@@ -4,7 +4,7 @@ import { decodeMessage, encodeQuery, MessageTag, type QueryMessage } from "../re
 import { PeerQueries, QUERY_REPLY_BYTES_MAX, type QueryResult } from "./peer-queries.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 
-const [PEER, OLDER, DOWN] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [never, never, never];
+const [PEER, OTHER, DOWN] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [never, never, never];
 
 /** The node is its own peer. `deliver` hands it its next query, and then the reply. */
 function start() {
@@ -16,7 +16,6 @@ function start() {
       isUp: (node) => node !== DOWN,
       send: (_, bytes) => sent.push((decodeMessage(bytes) as { query: QueryMessage }).query),
     },
-    upgrade: { levelOf: (node) => (node === OLDER ? 2 : 3) },
     numbers: new UniqueNumbers(1),
   });
   const ask = (node: never, query: unknown) => queries.ask(node, query, (result) => results.push(result));
@@ -33,7 +32,7 @@ test("the bytes of a query are as documented", () => {
 
 test("a query gets its reply, or the reason why there is none", () => {
   const { queries, sent, results, ask, deliver } = start();
-  expect([ask(OLDER, 1), ask(DOWN, 1), sent]).toEqual(["older", "down", []]);
+  expect([ask(DOWN, 1), sent]).toEqual(["down", []]);
   queries.answerWith((query) =>
     query === "large" ? "x".repeat(QUERY_REPLY_BYTES_MAX) : query === 1 ? [2] : undefined,
   );
@@ -52,6 +51,6 @@ test("a reply to a withdrawn query, or from another node, is ignored", () => {
   (ask(PEER, 1) as () => void)();
   deliver();
   ask(PEER, 1);
-  deliver(OLDER);
+  deliver(OTHER);
   expect(results).toEqual([]);
 });

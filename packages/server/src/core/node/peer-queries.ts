@@ -1,7 +1,6 @@
-import { MIB, type NodeId, rulesAt } from "../base/index.ts";
+import { MIB, type NodeId } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import { encodeQuery, MessageTag, type QueryMessage } from "../replication/messages/index.ts";
-import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { UniqueNumbers } from "./unique-numbers.ts";
 
 /** A reply must fit into one frame. The status of a node with 16,384 replicas takes 3 MiB. */
@@ -11,16 +10,14 @@ const QUERY_QUEUE_BYTES_MAX = 8 * MIB;
 
 /**
  * - `down`: there is no link to the node.
- * - `older`: the node runs a release that does not know queries.
  * - `unanswered`: the node does not know this query, is still starting, or has too large a reply.
  */
-export type QueryFailure = "down" | "older" | "unanswered";
+export type QueryFailure = "down" | "unanswered";
 export type QueryResult = { readonly reply: unknown } | { readonly failure: QueryFailure };
 
 export interface PeerQueriesDependencies {
   readonly env: Pick<Env, "requestIteration">;
   readonly links: Pick<PeerLinks, "send" | "isUp">;
-  readonly upgrade: Pick<Upgrade, "levelOf">;
   readonly numbers: Pick<UniqueNumbers, "next">;
 }
 
@@ -49,10 +46,8 @@ export class PeerQueries {
    * called in time. If the query cannot be sent, the reason is returned instead.
    */
   ask(node: NodeId, query: unknown, done: (result: QueryResult) => void): QueryFailure | (() => void) {
-    const { env, links, upgrade, numbers } = this.#deps;
-    const level = upgrade.levelOf(node);
-    if (!links.isUp(node) || level === undefined) return "down";
-    if (!rulesAt(level).answersPeerQueries) return "older";
+    const { env, links, numbers } = this.#deps;
+    if (!links.isUp(node)) return "down";
     const id = numbers.next();
     this.#pending.set(id, { node, done });
     links.send(node, encodeQuery(MessageTag.query, { id, body: query }), QUERY_QUEUE_BYTES_MAX);

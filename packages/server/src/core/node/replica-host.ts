@@ -52,7 +52,6 @@ import type { Routing } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { LoadGuard } from "./archive/load-guard.ts";
-import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import { mapEventsOf } from "./cluster-map/map-events.ts";
 import type { DataSize } from "./data-size/data-size.ts";
@@ -97,7 +96,6 @@ interface HostDependencies {
   readonly dataSize: DataSize;
   readonly catchUp: CatchUp;
   readonly busyNodes: BusyNodes;
-  readonly broadcast: Broadcast;
   readonly pubsub: NumberedPubSub;
   readonly comparison: ReplicaComparison;
   readonly eviction: EvictionServices;
@@ -352,13 +350,8 @@ export class ReplicaHost implements HostingNode {
   }
 
   #onScriptEffect(effect: ScriptEffect): void {
-    if (effect.type === "log") {
-      const text = utf8(effect.text.subarray(0, SCRIPT_LOG_BYTES_MAX));
-      return this.env.log(SCRIPT_LOG_LEVELS[effect.logLevel] ?? "info", `script: ${text}`);
-    }
-    assert(effect.type === "publish", "the coordinator reports changes of databases with the reply");
-    // Local subscribers receive the message as if another node had published it.
-    this.#deps.broadcast.receive(effect);
-    this.#deps.broadcast.publish(effect);
+    assert(effect.type === "log", "messages go through the log, and changes of databases come with the reply");
+    const text = utf8(effect.text.subarray(0, SCRIPT_LOG_BYTES_MAX));
+    this.env.log(SCRIPT_LOG_LEVELS[effect.logLevel] ?? "info", `script: ${text}`);
   }
 }

@@ -3,7 +3,12 @@ import { groupId, index, replicaId, slot } from "../base/index.ts";
 import type { CommandContext, Reply } from "../execution/commands/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import { createProgressCommand, decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
+import {
+  createProgressCommand,
+  decodeProgress,
+  progressQueryOf,
+  type ReplicationProgress,
+} from "./replication-progress.ts";
 
 /** Queries a leader that has applied ten entries, and `done` commands of the next one. */
 function heldWith(done: number): ReplicationProgress | undefined {
@@ -11,11 +16,10 @@ function heldWith(done: number): ReplicationProgress | undefined {
   const at = (peer: typeof leader, matched: number) => ({ peer, matched: index(matched) });
   const command = createProgressCommand({
     raft: { progress: () => [at(leader, 12), at(follower, 11), at(behind, 4)] as ReturnType<RaftCore["progress"]> },
-    shardOf: () => groupId(1),
     replicaOf: () =>
       ({ id: leader, stateMachine: { applied: { index: index(10), commandsApplied: done } } }) as unknown as Replica,
   });
-  return decodeProgress(command.run?.({} as CommandContext, slot(0), []) as Reply);
+  return decodeProgress(command.run?.({} as CommandContext, slot(0), progressQueryOf(groupId(1)).args) as Reply);
 }
 
 test("the progress for WAIT includes an entry that is partly applied", () => {

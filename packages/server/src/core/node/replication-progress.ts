@@ -8,7 +8,6 @@ import {
 } from "../execution/commands/index.ts";
 import { Opcode } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { ShardInfo } from "../replication/cluster/index.ts";
 import type { Replica, Request } from "../replication/replica/index.ts";
 
 /** The replication progress of a shard, as its leader sees it. */
@@ -25,7 +24,6 @@ export interface ReplicationProgress {
 
 interface ProgressDependencies {
   readonly raft: Pick<RaftCore, "progress">;
-  shardOf(slot: Slot): GroupId | undefined;
   replicaOf(group: GroupId): Replica | undefined;
 }
 
@@ -42,10 +40,10 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
     arity: -1,
     flags: ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
-    run(_context, slot, [groupArgument]) {
-      const group = groupArgument === undefined ? deps.shardOf(slot) : groupId(u32At(groupArgument, 0));
-      const replica = group === undefined ? undefined : deps.replicaOf(group);
-      if (group === undefined || replica === undefined) abortCommand();
+    run(_context, _slot, [groupArgument]) {
+      const group = groupId(u32At(groupArgument as Uint8Array, 0));
+      const replica = deps.replicaOf(group);
+      if (replica === undefined) abortCommand();
       const all = deps.raft.progress(group);
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);
@@ -57,15 +55,8 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
   });
 }
 
-/**
- * Returns the slot and the arguments of the query for a shard. Older releases identify the shard by one of its slots.
- * Once slots can move, the leader's node may know another owner of that slot, so an argument names the shard's group.
- */
-export function progressQueryOf(
-  { group, slots: [range] }: ShardInfo,
-  canSlotsMove: boolean,
-): Pick<Request, "slot" | "args"> {
-  if (range !== undefined && !canSlotsMove) return { slot: range.from as Slot, args: [] };
+/** Returns the slot and the arguments of the query for a shard. Slots can move, so an argument names the group. */
+export function progressQueryOf(group: GroupId): Pick<Request, "slot" | "args"> {
   const out = new ByteWriter(4);
   out.u32(group);
   return { slot: 0 as Slot, args: [out.copy()] };

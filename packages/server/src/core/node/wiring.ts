@@ -209,7 +209,7 @@ function wireLeadership(
 
 const wireHealthMonitors = (
   { self, diskOperations }: NodeOptions,
-  deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "leadership">,
+  deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "leadership">,
 ): Pick<NodeComponents, "diskMonitor" | "networkMonitor" | "backlogLimit"> & {
   readonly pacer: CatchUpPacer;
   readonly budgetIssuer: BudgetIssuer;
@@ -248,9 +248,9 @@ const coordinatorOptionsOf = (options: NodeOptions) => ({
 
 /** Constructs the parts of command handling that look at this node's replicas. */
 function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>) {
-  const { env, raft, map, replicas, admission } = base;
+  const { raft, map, replicas, admission } = base;
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
-  const writeCosts = new WriteCostEstimator({ env, admission, ...lookup });
+  const writeCosts = new WriteCostEstimator({ admission, ...lookup });
   const progressCommand = createProgressCommand({ raft, ...lookup });
   const commandOf = (opcode: number): CommandSpec | undefined =>
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
@@ -301,7 +301,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const withPeers = { ...base, hints, upgrade };
   const leadership = wireLeadership(options, withPeers);
   const elections = new Elections({ ...base, leadership });
-  const [fullLinks, saturation] = [new FullLinks(withPeers), new CoordinatorSaturation({ ...base, upgrade })];
+  const [fullLinks, saturation] = [new FullLinks(withPeers), new CoordinatorSaturation(base)];
   const coordinator: Coordinator = new Coordinator({
     ...withPeers,
     saturation,
@@ -313,7 +313,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   });
   const forRouting = { ...withPeers, elections, coordinator, fullLinks, fullDiskHandover: leadership.fullDiskHandover };
   const routing: Routing = new Routing(forRouting, commandOf, warnings);
-  const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });
+  const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, routing });
   const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
   const cluster = {
     ...withPeers,
@@ -322,19 +322,19 @@ export function wireNode(options: NodeOptions): NodeComponents {
     leadership,
     elections,
     listingScope: new ListingScope({ ...base, disk: options.disk, hints }, self.bootCounter > 1),
-    ...wireHealthMonitors(options, { ...base, hints, upgrade, leadership }),
+    ...wireHealthMonitors(options, { ...base, hints, leadership }),
     saturation,
     coordinator,
     routing,
     fullLinks,
     movedSlots: new MovedSlotRouter({ ...base, routing }),
     mapChanges,
-    membership: new MembershipController({ ...base, hints, upgrade, propose }),
-    ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
+    membership: new MembershipController({ ...base, hints, propose }),
+    ...wireFailedCommands({ ...base, disk: options.disk, hints, coordinator, mapChanges }),
     ...wireBackups({ ...base, mapChanges }),
     eviction: new ClusterEviction({ ...base, mapChanges }),
     ...wirePubSub({ ...base, upgrade, hints, routing }),
-    queries: new PeerQueries({ ...base, upgrade }),
+    queries: new PeerQueries(base),
     comparison: new ReplicaComparison({ ...base, disk: options.disk, hints, mapChanges }, options.comparisonLimits),
   };
   map.onChange((newer) => {

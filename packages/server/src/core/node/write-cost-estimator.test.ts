@@ -1,28 +1,25 @@
 import { beforeEach, expect, test } from "vitest";
-import { groupId, LEVEL_2_VALUE_BYTES_MAX, latin1, slot, utf8Bytes } from "../base/index.ts";
+import { groupId, latin1, ROW_VALUE_BYTES_MAX, slot, utf8Bytes } from "../base/index.ts";
 import { ADMISSION_LIMITS, LARGE_WRITE_COST_FACTOR } from "../execution/admission/index.ts";
 import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../execution/commands/index.ts";
 import type { Request } from "../replication/replica/index.ts";
-import { ENLARGED_VALUE_MS, WriteCostEstimator } from "./write-cost-estimator.ts";
+import { WriteCostEstimator } from "./write-cost-estimator.ts";
 
 const MIB = 1024 * 1024;
 
-let nowMs: number;
 let lengths: Map<string, number>;
 let costs: WriteCostEstimator;
 
 beforeEach(() => {
-  nowMs = 0;
   lengths = new Map([
     ["small", 10],
     ["two", 2 * MIB],
-    ["large", LEVEL_2_VALUE_BYTES_MAX],
+    ["large", ROW_VALUE_BYTES_MAX],
   ]);
   costs = new WriteCostEstimator({
-    env: { monotonicMs: () => nowMs },
     admission: { limits: ADMISSION_LIMITS },
     shardOf: () => groupId(1),
-    replicaOf: () => ({ stateMachine: { level: 2, keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
+    replicaOf: () => ({ stateMachine: { keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
   });
 });
 
@@ -56,25 +53,18 @@ test("a write is charged for work beyond its arguments, which is none for most w
   expect(cost("append small x")).toBe(0);
   expect(cost("append unknown x")).toBe(0);
   expect(cost("append two x")).toBe(2 * MIB);
-  expect(cost(`setrange small ${3 * MIB} x`)).toBe(3 * MIB);
+  // Holes are not stored.
+  expect(cost(`setrange small ${3 * MIB} x`)).toBe(0);
   // Copying and flushing a large value delays other clients.
-  expect(cost("append large x")).toBe(LARGE_WRITE_COST_FACTOR * LEVEL_2_VALUE_BYTES_MAX);
+  expect(cost("append large x")).toBe(LARGE_WRITE_COST_FACTOR * ROW_VALUE_BYTES_MAX);
 });
 
-test("writing a bit costs as much as the whole bitmap, whatever the offset", () => {
+test("writing a bit costs as much as the row of the bitmap, whatever the offset", () => {
   expect(cost(`setbit two ${8 * MIB} 1`)).toBe(2 * MIB);
-  expect(cost(`setbit two ${24 * MIB} 1`)).toBe(3 * MIB);
+  expect(cost(`setbit two ${24 * MIB} 1`)).toBe(2 * MIB);
 });
 
-test("a transaction is charged for its commands, including reads of the values that it creates", () => {
+test("a transaction is charged for its commands", () => {
   expect(costOfExec(...Array.from({ length: 400 }, (_, n) => `incr counter:${n}`))).toBe(0);
-  expect(costOfExec(`setrange new ${3 * MIB} x`, "append new x")).toBeGreaterThan(6 * MIB);
-});
-
-test("a value that was just enlarged has its new length before the local replica applies the write", () => {
-  cost(`setrange new ${2 * MIB} x`);
-  expect(cost("append new x")).toBe(2 * MIB);
-  expect(cost("incr counter")).toBe(0);
-  nowMs = ENLARGED_VALUE_MS;
-  expect(cost("append new x")).toBe(0);
+  expect(costOfExec("append two x", "append two x")).toBeGreaterThan(6 * MIB);
 });

@@ -1,6 +1,16 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ByteWriter, bootCounter, type ClusterId, clusterId, crc32, directoryId, nodeId } from "../base/index.ts";
+import {
+  ByteWriter,
+  bootCounter,
+  type ClusterId,
+  clusterId,
+  crc32,
+  directoryId,
+  LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
+  nodeId,
+} from "../base/index.ts";
 import type { CloseReason, Connection, Network } from "../env/index.ts";
 import { FRAME_HELLO, writeHello, writePreamble, writeRefusal } from "./codec.ts";
 import { beginFrame, endFrame } from "./frames.ts";
@@ -70,7 +80,7 @@ function greeting(a: TestNode): Uint8Array {
       directory: directoryId(hex("evil dir")),
     },
     gossip: [],
-    levels: undefined,
+    levels: { newest: LEVEL_NEWEST, minPeerLevel: LEVEL_SERVED_MIN, isBootstrapped: false },
   });
   endFrame(out, start, { checksum: crc32 });
   return out.copy();

@@ -1,4 +1,4 @@
-import { assert, type NodeId, type RateLimitedLog, rulesAt } from "../base/index.ts";
+import { assert, type NodeId, type RateLimitedLog } from "../base/index.ts";
 import type { CloseReason, Env, LinkHealth, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import { DirectProbe, RELAY_PING_MS } from "./direct-probe.ts";
@@ -119,9 +119,7 @@ export class Link {
 
   /** See `PeerLinks.queuedBytes`. */
   queuedBytes(lane: number | undefined): number {
-    return lane !== undefined && this.messageStream?.interleaves === true
-      ? this.queue.bytesAhead(lane)
-      : this.queue.bytes;
+    return lane === undefined ? this.queue.bytes : this.queue.bytesAhead(lane);
   }
 
   /** Writes what the message stream can take now, with an acknowledgement if one is due. */
@@ -150,7 +148,7 @@ export class Link {
   sendBusy(message: Uint8Array, isBlocked: boolean): void {
     const control = this.controlStream;
     this.#unsentBusyEnd = undefined;
-    if (control === undefined || !rulesAt(control.peerLevel).announcesBusyNodes) return;
+    if (control === undefined) return;
     if (!control.hasBackpressure) control.sendBusy(message, isBlocked);
     else if (!isBlocked) this.#unsentBusyEnd = message;
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_2, TICK_MS } from "../base/index.ts";
+import { TICK_MS } from "../base/index.ts";
 import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_SILENCE_MS } from "./limits.ts";
 import { startAll, three } from "./testing/three.ts";
 
@@ -22,14 +22,4 @@ test.each([
   };
   expect(upAfter(silenceMs - 1_500)).toEqual([true, true]);
   expect(upAfter(2_000)).toEqual([false, false]);
-});
-
-test("a peer of release 0.2.0 gets no busy frame", () => {
-  const { cluster, a, b, c, all } = three();
-  a.newest = LEVEL_2;
-  startAll(all);
-  cluster.pass(2_000);
-  b.peers?.sendBusy(Uint8Array.of(7), true);
-  cluster.world.run();
-  expect([a.messages.length, c.messages.length]).toEqual([0, 1]);
 });

@@ -1,15 +1,7 @@
-import {
-  assert,
-  type ErrorCode,
-  type Level,
-  type NodeId,
-  RateLimitedLog,
-  rulesAt,
-  SherdError,
-  TICK_MS,
-} from "../base/index.ts";
+import { assert, type ErrorCode, type NodeId, RateLimitedLog, SherdError, TICK_MS } from "../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, LinkHealth, Network } from "../env/index.ts";
 import type { JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
+import { URGENT_LANE } from "../replication/messages/index.ts";
 import { ClusterIdCheck } from "./cluster-id-check.ts";
 import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
 import { CopyGuard } from "./copy-guard.ts";
@@ -23,7 +15,6 @@ import { Relay } from "./relay.ts";
 import type { RelayRequest, Routes } from "./relay-codec.ts";
 import { dialThroughRelay } from "./relayed-connection.ts";
 import { Seeds } from "./seeds.ts";
-import { ONLY_LANE } from "./send-queue.ts";
 import { type DialTarget, type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 import type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
 
@@ -65,7 +56,6 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #seeds: Seeds;
   readonly #links: LinkTable;
   readonly #relay: Relay;
-  readonly #newestLevel: Level;
   readonly #laneOf: (message: Uint8Array) => number;
   /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
@@ -86,8 +76,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.keyring = new PeerGate(env, disk, options, this.#registry, handler);
     this.#seeds = new Seeds(env, options.seeds);
     this.#relay = new Relay(network);
-    this.#newestLevel = options.levels.newest;
-    this.#laneOf = options.laneOf ?? (() => ONLY_LANE);
+    this.#laneOf = options.laneOf ?? (() => URGENT_LANE + 1);
     this.#warnings = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
     this.#links = new LinkTable({
@@ -125,8 +114,7 @@ class PeerNetwork implements Peers, StreamOwner {
     const link = this.#links.get(to);
     if (link?.carriesMessages() !== true) return;
     const lane = this.#laneOf(message instanceof Uint8Array ? message : (message[0] as Uint8Array));
-    const stream = link.messageStream as PeerStream;
-    if (link.queue.push(stream, lane, message, queuedBytesMax, isImmutable)) this.#links.markDirty(link);
+    if (link.queue.push(lane, message, queuedBytesMax, isImmutable)) this.#links.markDirty(link);
     else link.droppedMessages += 1;
   }
 
@@ -287,9 +275,6 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#gossip.onHandshake(hello, this.#nowMs);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
-    const rules = rulesAt(Math.min(this.#newestLevel, stream.peerLevel));
-    stream.exchangesRoutes = rules.relaysConnections;
-    stream.interleaves = rules.interleavesMessages;
     if (!this.keyring.isDirect(stream, sender)) this.#onIndirect(stream, sender);
     else if (stream.target === undefined) this.#acceptIncoming(stream, hello);
     else if (stream.target.expected === sender.id) this.#acceptOutgoing(stream, sender);

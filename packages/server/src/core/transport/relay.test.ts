@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ByteWriter, crc32, directoryId, LEVEL_5, nodeId, TICK_MS } from "../base/index.ts";
+import { ByteWriter, crc32, directoryId, nodeId, TICK_MS } from "../base/index.ts";
 import { MalformedPeerBytes, writePreamble } from "./codec.ts";
 import { beginFrame, endFrame } from "./frames.ts";
 import { RELAY_BUFFER_BYTES_MAX } from "./relay.ts";
@@ -75,13 +75,6 @@ test("another node replaces a relay that exits, and the peer is not taken for de
   cluster.nodes.find(({ id }) => id === healthOf(a, b)?.relay)?.kill();
   cluster.pass(2_000);
   expect(a.events.filter((event) => event.endsWith(" b"))).toEqual(["down b", "up b"]);
-});
-
-test("a node of an older release gets no new frame, and is not asked to relay", () => {
-  const nodes = three();
-  nodes.c.newest = LEVEL_5;
-  const { a, b, c } = separated(nodes);
-  expect([a.isUp(b), a.isUp(c), b.isUp(c), c.logs]).toEqual([false, true, true, []]);
 });
 
 test("a relay passes backpressure on instead of buffering", () => {

@@ -11,7 +11,7 @@ import { SendQueue } from "./send-queue.ts";
 const env = { checksum: crc32, monotonicMs: () => 0 };
 
 /** Sends a message for each lane and size, and returns their positions in the order of their arrival. */
-function arrivalOrder(interleaves: boolean, sent: readonly (readonly [lane: number, length: number])[]): number[] {
+function arrivalOrder(sent: readonly (readonly [lane: number, length: number])[]): number[] {
   const [queue, reader, assembler] = [
     new SendQueue(env),
     new FrameReader(env, PEER_FRAME_BYTES_MAX),
@@ -25,7 +25,6 @@ function arrivalOrder(interleaves: boolean, sent: readonly (readonly [lane: numb
   const onBody = (body: Uint8Array): boolean => {
     receivedBytes += body.length - 1;
     if (body[0] === FRAME_FRAGMENT) {
-      expect(interleaves).toBe(true);
       receivedBytes -= FRAGMENT_HEADER_BYTES;
       const message = assembler.add(body.subarray(1));
       if (message !== undefined) receive(message);
@@ -36,13 +35,13 @@ function arrivalOrder(interleaves: boolean, sent: readonly (readonly [lane: numb
     reader.push(frame, onBody);
     return true;
   };
-  const stream = { interleaves, hasBackpressure: false, writeFrame };
+  const stream = { hasBackpressure: false, writeFrame };
   for (const [at, message] of messages.entries())
-    queue.push(stream, sent[at]![0], [message.subarray(0, 5), message.subarray(5, 50_000), message.subarray(50_000)]);
+    queue.push(sent[at]![0], [message.subarray(0, 5), message.subarray(5, 50_000), message.subarray(50_000)]);
   expect(queue.hasSent(queue.mark)).toBe(false);
   for (let round = 0; round < 10; round += 1) {
     queue.writeTo(stream);
-    if (interleaves) queue.onAck(receivedBytes);
+    queue.onAck(receivedBytes);
     receivedBytes = 0;
   }
   expect([queue.bytes, queue.hasSent(queue.mark)]).toEqual([0, true]);
@@ -58,17 +57,13 @@ const MIXED = [
 ] as const;
 
 test("other lanes overtake a large message, but its own lane does not", () => {
-  expect(arrivalOrder(true, MIXED)).toEqual([3, 4, 2, 0, 1]);
+  expect(arrivalOrder(MIXED)).toEqual([3, 4, 2, 0, 1]);
 });
 
 test("a backlog in one lane leaves room for the parts of a large message in another", () => {
   const queue = new SendQueue(env);
-  queue.push({ interleaves: true, hasBackpressure: false, writeFrame: () => true }, 1, new Uint8Array(5_000_000));
+  queue.push(1, new Uint8Array(5_000_000));
   expect([queue.bytesAhead(1), queue.bytesAhead(2)]).toEqual([queue.bytes, 0]);
-});
-
-test("an old peer gets whole messages in order, and need not acknowledge them", () => {
-  expect(arrivalOrder(false, MIXED)).toEqual([0, 1, 2, 3, 4]);
 });
 
 test("fragments that overrun their message or the memory limit are malformed", () => {

@@ -11,8 +11,6 @@ import { ACK_BYTES, SendWindow } from "./send-window.ts";
 const OVERTAKING_BYTES_MAX = ACK_BYTES / 4;
 /** A lane's turn grows with the window, so that a fast link seldom needs fragments. */
 const TURNS_PER_WINDOW = 8;
-/** All messages for a peer that does not interleave share this lane. */
-export const ONLY_LANE: number = URGENT_LANE + 1;
 
 interface WaitingMessage extends OutgoingMessage {
   next: WaitingMessage | undefined;
@@ -26,7 +24,6 @@ interface Lane {
 
 interface MessageSink extends FrameSink {
   readonly hasBackpressure: boolean;
-  readonly interleaves: boolean;
 }
 
 /**
@@ -72,7 +69,6 @@ export class SendQueue {
 
   /** Returns false, and drops the message, if the queue is full. `PeerLinks.send` explains the last two parameters. */
   push(
-    stream: MessageSink,
     laneId: number,
     message: Uint8Array | readonly Uint8Array[],
     queuedBytesMax: number = PEER_QUEUE_BYTES_MAX,
@@ -81,12 +77,11 @@ export class SendQueue {
     const length = lengthOf(message);
     const size = MESSAGE_HEADER_BYTES + length;
     assert(size < PEER_FRAME_BYTES_MAX, "a message fits into a frame");
-    const id = stream.interleaves ? laneId : ONLY_LANE;
-    const lane = this.#lanes.get(id);
-    const aheadBytes = this.bytesAhead(id);
+    const lane = this.#lanes.get(laneId);
+    const aheadBytes = this.bytesAhead(laneId);
     if (aheadBytes > 0 && aheadBytes + size > queuedBytesMax) return false;
-    if (id !== URGENT_LANE && this.bytes + size > Math.max(queuedBytesMax, PEER_QUEUE_BYTES_MAX)) return false;
-    if (id === URGENT_LANE || (lane === undefined && this.#takeRoom(stream, size))) {
+    if (laneId !== URGENT_LANE && this.bytes + size > Math.max(queuedBytesMax, PEER_QUEUE_BYTES_MAX)) return false;
+    if (laneId === URGENT_LANE || (lane === undefined && this.#takeRoom(size))) {
       this.#addToFrame(message, length, isImmutable);
       return true;
     }
@@ -94,7 +89,7 @@ export class SendQueue {
     this.#lastId += 1;
     const waiting: WaitingMessage = { id: this.#lastId, parts, length, sentBytes: 0, next: undefined };
     this.#waitingBytes += size;
-    if (lane === undefined) this.#lanes.set(id, { first: waiting, last: waiting, bytes: size });
+    if (lane === undefined) this.#lanes.set(laneId, { first: waiting, last: waiting, bytes: size });
     else {
       lane.last.next = waiting;
       lane.last = waiting;
@@ -104,16 +99,15 @@ export class SendQueue {
   }
 
   /** Returns true if a message whose lane is empty need not wait. */
-  #takeRoom(stream: MessageSink, size: number): boolean {
-    if (this.#lanes.size === 0 && size <= this.#freeBytes(stream)) return true;
+  #takeRoom(size: number): boolean {
+    if (this.#lanes.size === 0 && size <= this.#freeBytes()) return true;
     if (this.#overtakingBytes + size > OVERTAKING_BYTES_MAX) return false;
     this.#overtakingBytes += size;
     return true;
   }
 
-  #freeBytes(stream: MessageSink): number {
-    const inFrames = PEER_FRAME_BYTES_TARGET - this.#frames.bytes;
-    return stream.interleaves ? Math.min(inFrames, this.window.freeBytes()) : inFrames;
+  #freeBytes(): number {
+    return Math.min(PEER_FRAME_BYTES_TARGET - this.#frames.bytes, this.window.freeBytes());
   }
 
   #addToFrame(message: Uint8Array | readonly Uint8Array[], length: number, isImmutable: boolean): void {
@@ -124,27 +118,27 @@ export class SendQueue {
   /** Writes until the queue is empty, the window is full, or the stream applies backpressure. */
   writeTo(stream: MessageSink): void {
     while (!stream.hasBackpressure) {
-      if (this.#lanes.size > 0) this.#fillFrames(stream);
+      if (this.#lanes.size > 0) this.#fillFrames();
       if (this.#frames.bytes === 0) return;
       this.#frames.writeTo(stream);
     }
   }
 
-  #fillFrames(stream: MessageSink): void {
+  #fillFrames(): void {
     const turnBytes = Math.max(FRAGMENT_BYTES_MIN, Math.floor(this.window.bytes / TURNS_PER_WINDOW));
     // The iterator also visits a lane that has been moved to the end.
     for (const [id, lane] of this.#lanes) {
-      if (this.#freeBytes(stream) <= 0) return;
+      if (this.#freeBytes() <= 0) return;
       this.#lanes.delete(id);
-      this.#takeTurn(lane, turnBytes, stream.interleaves);
+      this.#takeTurn(lane, turnBytes);
       if (lane.bytes > 0) this.#lanes.set(id, lane);
     }
   }
 
-  #takeTurn(lane: Lane, turnBytes: number, mayFragment: boolean): void {
+  #takeTurn(lane: Lane, turnBytes: number): void {
     for (let left = turnBytes; left > 0 && lane.bytes > 0; ) {
       const message = lane.first;
-      const bytes = mayFragment ? Math.min(message.length - message.sentBytes, turnBytes) : message.length;
+      const bytes = Math.min(message.length - message.sentBytes, turnBytes);
       if (bytes === message.length) this.#addToFrame(message.parts, bytes, true);
       else {
         this.#frames.pushFrame(encodeFragment(this.#env, message, bytes));

@@ -27,7 +27,7 @@ function copyOver(mibPerSecond: number): { chunks: number; appendMsMax: number }
   ];
   const result = { chunks: 0, appendMsMax: 0 };
   const appendsSentMs: number[] = [];
-  const sendChunk = () => queue.push(stream, 1, [CHUNK]);
+  const sendChunk = () => queue.push(1, [CHUNK]);
   const receive = ({ length }: Uint8Array): boolean => {
     if (length < MIB) result.appendMsMax = Math.max(result.appendMsMax, busyUntilMs - appendsSentMs.shift()!);
     else {
@@ -49,14 +49,14 @@ function copyOver(mibPerSecond: number): { chunks: number; appendMsMax: number }
     reader.push(frame, onBody);
     return true;
   };
-  const stream = { interleaves: true, hasBackpressure: false, writeFrame };
+  const stream = { hasBackpressure: false, writeFrame };
   queue.window.onRoundTrip(2 * ONE_WAY_MS);
   for (let chunk = 0; chunk < SNAPSHOT_WINDOW_CHUNKS; chunk += 1) sendChunk();
   for (; nowMs < RUN_MS; nowMs += 1) {
     for (const run of due[nowMs]!) run();
     if (nowMs % 10 === 0) {
       appendsSentMs.push(nowMs);
-      queue.push(stream, 2, new Uint8Array(300));
+      queue.push(2, new Uint8Array(300));
     }
     queue.writeTo(stream);
   }

@@ -130,10 +130,6 @@ export class PeerStream implements ConnectionHandler {
   gossipedVersion = 0;
   /** The number of consecutive busy frames in which the peer has said that a long command blocks its event loop. */
   blockedNotices = 0;
-  /** True if both nodes support the rule `relaysConnections`. */
-  exchangesRoutes = false;
-  /** True if both nodes support the rule `interleavesMessages`. */
-  interleaves = false;
   peerRoutes: Routes | undefined;
   readonly challenge: Challenge;
 
@@ -317,7 +313,7 @@ export class PeerStream implements ConnectionHandler {
   sendPing(): void {
     if (this.hasBackpressure) return;
     this.#pingSentMs ??= this.#env.monotonicMs();
-    const roundTripMs = this.exchangesRoutes ? this.#unsentRoundTripMs : undefined;
+    const roundTripMs = this.#unsentRoundTripMs;
     this.#unsentRoundTripMs = undefined;
     this.#send((out) => {
       out.bytes(PING_BODY);
@@ -327,7 +323,7 @@ export class PeerStream implements ConnectionHandler {
 
   /** Does nothing if these routes have been sent, or under backpressure, so the caller must repeat the call. */
   sendRoutes(routes: Routes): void {
-    if (!this.exchangesRoutes || routes === this.#sentRoutes || this.hasBackpressure) return;
+    if (this.peer === undefined || routes === this.#sentRoutes || this.hasBackpressure) return;
     this.#sentRoutes = routes;
     this.#send((out) => writeRoutes(out, routes));
   }
@@ -429,7 +425,7 @@ export class PeerStream implements ConnectionHandler {
     const kind = body[0] as number;
     if (kind === FRAME_MESSAGES && this.peer !== undefined) {
       this.#receivedMessages = true;
-      if (this.interleaves) this.#unacknowledgedBytes += body.length - 1;
+      this.#unacknowledgedBytes += body.length - 1;
       forEachMessage(body, this.#onMessage);
       return !this.closed;
     }
@@ -468,20 +464,20 @@ export class PeerStream implements ConnectionHandler {
   #handleControlFrame(kind: number, rest: Uint8Array): void {
     if (kind === FRAME_GOSSIP) {
       this.#owner.onGossip(this, readGossip(rest));
-    } else if (kind === FRAME_FRAGMENT && this.interleaves) {
+    } else if (kind === FRAME_FRAGMENT) {
       const message = this.#fragments.add(rest);
       this.#unacknowledgedBytes += rest.length - FRAGMENT_HEADER_BYTES;
       if (message === undefined) this.#owner.onFragment?.(this, rest.length);
       else this.#owner.onMessage(this, message);
-    } else if (kind === FRAME_ACK && this.interleaves && rest.length === 4) {
+    } else if (kind === FRAME_ACK && rest.length === 4) {
       this.#owner.onAck?.(this, u32At(rest, 0));
     } else if (kind === FRAME_BUSY && rest.length > 1) {
       this.blockedNotices = rest[0] === 0 ? 0 : this.blockedNotices + 1;
       this.#owner.onMessage(this, rest.subarray(1));
-    } else if (kind === FRAME_ROUTES && this.exchangesRoutes) {
+    } else if (kind === FRAME_ROUTES) {
       this.peerRoutes = readRoutes(rest);
       this.#owner.onRoutes?.(this, this.peerRoutes);
-    } else if (kind === FRAME_PING && (rest.length === 0 || (rest.length === 4 && this.exchangesRoutes))) {
+    } else if (kind === FRAME_PING && (rest.length === 0 || rest.length === 4)) {
       this.#send((out) => out.bytes(PONG_BODY));
       if (rest.length > 0) this.#owner.onRoundTrip?.(this, u32At(rest, 0) / 1_000);
     } else throw unexpectedFrame(kind);

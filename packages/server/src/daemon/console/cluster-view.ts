@@ -13,7 +13,7 @@ const PROXIES_SHOWN_MAX = 100;
 /** Combines the nodes' status reports, as seen from this node. */
 export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: number): ClusterView {
   const model = node.inspect();
-  const reasons: Partial<Record<NoReplyReason, string>> = {
+  const reasons: Record<NoReplyReason, string> = {
     down: `${model.name} has no connection to it`,
     late: `no reply within ${STATUS_TIMEOUT_MS} ms`,
     unanswered: "it is still starting",
@@ -23,7 +23,7 @@ export function clusterViewOf(node: NodeApi, replies: Replies<"status">, nowMs: 
   const details: Record<string, NodeDetails> = {};
   const keys: Record<number, number> = {};
   for (const [id, reply] of replies) {
-    if (typeof reply === "string") noReplyReasons.set(id, reasons[reply] ?? reply);
+    if (typeof reply === "string") noReplyReasons.set(id, reasons[reply]);
     else {
       reports.set(id, reply);
       const { version, uptimeMs, clients, cpuPercent, residentBytes, numbers, groups } = reply;

@@ -13,8 +13,6 @@ import {
   ByteWriter,
   DATABASES,
   databaseOf,
-  type Level,
-  rulesAt,
   SherdError,
   ShortInput,
   type Slot,
@@ -83,16 +81,9 @@ export interface SessionHeader {
   readonly ackedBelow: number;
   /**
    * True if a client sent the session id. A client can send any id, so its command must never run in a session that a
-   * node uses for forwarding. Only format level 3 can encode this flag: see `sessionHeaderAt`.
+   * node uses for forwarding.
    */
   readonly isFromClient?: boolean;
-}
-
-/** Returns the header in the form that a node or group at this format level understands. */
-export function sessionHeaderAt(level: Level, sessionHeader: SessionHeader | undefined): SessionHeader | undefined {
-  return !rulesAt(level).flagsClientSessions && sessionHeader?.isFromClient === true
-    ? { ...sessionHeader, isFromClient: false }
-    : sessionHeader;
 }
 
 /** The flag for `isFromClient`, which is stored in the highest bit of `ackedBelow`. */

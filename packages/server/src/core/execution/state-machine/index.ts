@@ -61,7 +61,6 @@ export {
   NO_SESSION,
   PIPELINE_ID_MAX,
   type SessionHeader,
-  sessionHeaderAt,
   slotField,
 } from "./entry.ts";
 export { AccessTable } from "./eviction/access-table.ts";

@@ -1,4 +1,4 @@
-import { type GroupId, groupId, type Rules, SherdError, slot } from "../../base/index.ts";
+import { type GroupId, groupId, type Rules, slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   array,
@@ -13,20 +13,13 @@ import {
   type Reply,
   SET_FENCE,
 } from "../../execution/commands/index.ts";
-import { type ClusterMap, coordinatorOf, type MapEdit, type RespEndpoint } from "../../replication/cluster/index.ts";
+import { type ClusterMap, type MapEdit, type RespEndpoint } from "../../replication/cluster/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { MapChanges } from "../cluster-map/map-changes.ts";
 import type { ReplicationProgress } from "../replication-progress.ts";
 import { StandbyRelease } from "./standby-release.ts";
 
-const CANNOT_BE_READ_ONLY: Reply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`read-only` and standbys need format level 6.").message,
-);
-const CANNOT_DEMOTE = err(new SherdError("SHERD_LEVEL_NOT_YET", "Demoting a cluster needs format level 7.").message);
-const CANNOT_NAME_NODES = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "Naming the nodes of another site needs format level 8.").message,
-);
 const STILL_WRITABLE = "this cluster accepts writes, and only a read-only cluster can be demoted";
 const LOADED_AGAIN =
   "a replayer has just begun to load this cluster, which stays read-only; check that the replayer still runs";
@@ -36,7 +29,7 @@ const STILL_LOADING = err(
     "complete before, `sherd restore --promote --force` opens it. As a last resort, stop the replayer, send " +
     "SHERD.STANDBY REPORT 1 DOUBTFUL, and repeat this command: any key may then be missing or outdated.",
 );
-const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising its format level");
+const RAISING_LEVEL = noEffectError("TRYAGAIN", "The cluster is raising its format level");
 
 /** The setting has changed by now, so the error must not be one that denies an effect. */
 const unconfirmed = (cause: string): Reply =>
@@ -112,26 +105,16 @@ export class ReadOnlySwitch {
     return { timeMs, isLoading: true, loadVersion: version };
   }
 
-  /** Returns OK if the cluster can be demoted once it is read-only. */
-  checkDemotion(otherSite: readonly RespEndpoint[]): Reply {
-    const { recordsDemotion, namesOtherSite } = this.#deps.rules;
-    if (!recordsDemotion) return CANNOT_DEMOTE;
-    return namesOtherSite || otherSite.length === 0 ? OK : CANNOT_NAME_NODES;
-  }
-
   /** Replies with OK once this node has the map with the demotion, and has sent it to the others. */
   demote(otherSite: readonly RespEndpoint[], done: Done): void {
     const deps = this.#deps;
-    const checked = this.checkDemotion(otherSite);
-    if (checked !== OK) return done(checked);
-    const demotion = { demote: true, ...(deps.rules.namesOtherSite && { otherSite }) } as const;
     let firstVersion: number | undefined;
     deps.mapChanges.edit(
       ({ version, settings, demotedAt = 0, otherSite: named = [] }) => {
         firstVersion ??= version;
         // A proposal whose reply was lost may have been applied, and a second one would close the connections again.
         if (demotedAt > firstVersion && JSON.stringify(named) === JSON.stringify(otherSite)) return undefined;
-        return settings?.readOnly === true ? { expected: version, ...demotion } : STILL_WRITABLE;
+        return settings?.readOnly === true ? { expected: version, demote: true, otherSite } : STILL_WRITABLE;
       },
       (reply) => {
         if (reply === OK) deps.sendMapToPeers();
@@ -146,7 +129,7 @@ export class ReadOnlySwitch {
    * promotion has checked the data and fenced the follower itself, and keeps the checkpoint in case it is repeated.
    */
   allowWrites(others: OtherSettings, isPromotion: boolean, done: Done): void {
-    if (others.parameters !== undefined && !this.#deps.rules.sharesNodeParameters) return done(STARTING);
+    if (others.parameters !== undefined && !this.#deps.rules.sharesNodeParameters) return done(RAISING_LEVEL);
     let found: ClusterMap["standby"];
     // An edit that changes nothing is a linearizable read of the map.
     const read = ({ standby }: ClusterMap): undefined => {
@@ -193,8 +176,6 @@ export class ReadOnlySwitch {
     next: (groups: GroupId[]) => void,
   ): void {
     const deps = this.#deps;
-    if (!deps.rules.hasReadOnly) return fail(CANNOT_BE_READ_ONLY);
-    if (coordinatorOf(deps.map.current) === undefined) return fail(STARTING);
     const complete = (reply: Reply): void => {
       if (reply.type === "array")
         next(reply.items.flatMap((item) => (item.type === "integer" ? [groupId(Number(item.value))] : [])));

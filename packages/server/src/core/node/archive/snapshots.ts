@@ -93,7 +93,7 @@ export class ArchiveSnapshots {
       if (position === undefined || hasLostRows(snapshot)) return this.close(id);
       reply(snapshot, array([bulkText(id), integer(position.index), integer(position.term)]));
     };
-    store.openSnapshot(snapshot.keyspace, onOpen, replica.stateMachine.level);
+    store.openSnapshot(snapshot.keyspace, onOpen);
   }
 
   /** Replies with the next chunk or an earlier one, or with null after the last one. */

@@ -1,5 +1,5 @@
 import { encodedBytesOf, LOG_DROPPED, LOG_READ_CODEC, NO_REPLICA_HERE } from "../../archive/index.ts";
-import { type GroupId, type Index, index, rulesAt } from "../../base/index.ts";
+import { type GroupId, type Index, index } from "../../base/index.ts";
 import {
   array,
   bulk,
@@ -115,10 +115,7 @@ export class ArchiveSource {
 
   /** Opens a snapshot that includes all entries that are committed now. */
   openRows(group: GroupId, done: Done): void {
-    this.#whenCurrent(group, done, (replica) => {
-      if (rulesAt(replica.stateMachine.level).hasArchive) this.snapshots.open(replica, done);
-      else done(BEHIND);
-    });
+    this.#whenCurrent(group, done, (replica) => this.snapshots.open(replica, done));
   }
 
   /** Call this after entries have been applied. */

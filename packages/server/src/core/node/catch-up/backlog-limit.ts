@@ -1,21 +1,18 @@
-import { coverageProbe, index, rulesAt } from "../../base/index.ts";
+import { coverageProbe, index } from "../../base/index.ts";
 import { isAppend } from "../../raft/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 
 type Follower = Pick<Replica, "group" | "applied" | "hasBacklog" | "serves">;
 
 interface Dependencies {
   readonly log: Pick<Log, "bytesFrom" | "room">;
-  readonly upgrade: Pick<Upgrade, "levels">;
 }
 
 /**
  * Bounds the part of the WAL that a follower's backlog keeps from being dropped. Beyond the limit, the follower drops its
  * appends as if the network had lost them. It still answers heartbeats, after each of which the leader tries again.
- * `CatchUpPacer` slows the clients before the WAL's room is full. The lower limit of an unfinished upgrade slows nobody,
- * because the leader's WAL keeps the rest.
+ * `CatchUpPacer` slows the clients before the WAL's room is full.
  */
 export class BacklogLimit {
   readonly #deps: Dependencies;
@@ -33,10 +30,7 @@ export class BacklogLimit {
 
   isReachedBy(replica: Follower): boolean {
     if (!replica.hasBacklog || !replica.serves) return false;
-    const { log, upgrade } = this.#deps;
-    const { backlogBytesMax, usualBytes } = log.room;
-    const isLong = rulesAt(upgrade.levels.directoryLevel).keepsLongBacklogs;
-    const bytesMax = isLong ? backlogBytesMax : Math.min(backlogBytesMax, usualBytes);
-    return log.bytesFrom(replica.group, index(replica.applied + 1)) > bytesMax;
+    const { log } = this.#deps;
+    return log.bytesFrom(replica.group, index(replica.applied + 1)) > log.room.backlogBytesMax;
   }
 }

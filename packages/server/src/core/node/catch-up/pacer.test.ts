@@ -38,13 +38,13 @@ function leader(phase: "copying" | "following" | "applying") {
   const map = { nodes, shards: [{ group: 1, replicas: [{ replica: 2, node: 1 }] }] };
   const pacer = new CatchUpPacer({
     env: { log() {} },
+    links: { isUp: () => false },
     log: { stats, room, first: () => 1, bytesFrom: () => state.backlog * MIB },
     map: {
       get current() {
         return { ...map, settings: { ...settings } };
       },
     },
-    upgrade: { levels: { inForce: 6 } },
     replicas: new Map([
       [
         1,

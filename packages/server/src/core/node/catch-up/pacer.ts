@@ -1,9 +1,8 @@
-import { coverageProbe, type GroupId, index, MIB, type NodeId, type ReplicaId, rulesAt } from "../../base/index.ts";
+import { coverageProbe, type GroupId, index, MIB, type NodeId, type ReplicaId } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { type CurrentMap, clusterSettingsOf, nodeOf } from "../../replication/cluster/index.ts";
 import { encodeWriteLimit } from "../../replication/messages/index.ts";
 import type { PinnedPeer, Replica } from "../../replication/replica/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log, LogRoom } from "../../storage/wal/index.ts";
 import type { Problem } from "../status/model.ts";
 import { Backlog, PLANNED_SHARE } from "./backlog.ts";
@@ -33,7 +32,6 @@ interface Dependencies {
   readonly log: Log;
   readonly links: Pick<PeerLinks, "send" | "isUp">;
   readonly map: CurrentMap;
-  readonly upgrade: Pick<Upgrade, "levels">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly writeLimiter: WriteLimiter;
 }
@@ -194,7 +192,7 @@ export class CatchUpPacer {
   }
 
   #pace(neediest: (Peer & { rate: number }) | undefined, actualRate: number): void {
-    const { self, log, links, map, upgrade, writeLimiter } = this.#deps;
+    const { self, log, links, map, writeLimiter } = this.#deps;
     const before = this.#slowed;
     this.#slowed = undefined;
     if (neediest === undefined || (before === undefined && actualRate <= neediest.rate)) return;
@@ -206,7 +204,6 @@ export class CatchUpPacer {
     const ratePerNode = Math.ceil(Math.max(wanted, log.room.floorBytesPerSecond));
     this.#slowed = { ...neediest, ratePerNode };
     writeLimiter.limit(self, ratePerNode);
-    if (!rulesAt(upgrade.levels.inForce).sendsWriteLimits) return;
     for (const node of nodes.keys())
       if (node !== self && links.isUp(node)) links.send(node, encodeWriteLimit(ratePerNode));
   }

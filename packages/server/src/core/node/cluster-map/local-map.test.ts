@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bootCounter, clusterId, directoryId, LEVEL_NEWEST, nodeId } from "../../base/index.ts";
+import { bootCounter, clusterId, directoryId, nodeId } from "../../base/index.ts";
 import {
   announceNode,
   type ClusterMap,
@@ -90,7 +90,6 @@ test("a node whose map is not current does not announce its start for each of a 
   const changes = new MapChanges(info(3), {
     env: { monotonicMs: () => 0, random32: () => 0 },
     map: localMapOf(base),
-    levels: { minPeerLevel: LEVEL_NEWEST },
     hints: { reachableLeader: () => info(1, "b").id, isUp: () => true },
     routing: { route: () => void (announcements += 1) },
     recovery: { isHalted: false, refusal: undefined },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { clusterId, type Level, nodeId } from "../../base/index.ts";
-import { type ClusterMap, emptyMap, NEW_DIRECTORY, type NodeInfo } from "../../replication/cluster/index.ts";
+import { clusterId, nodeId } from "../../base/index.ts";
+import { type ClusterMap, emptyMap, type NodeInfo } from "../../replication/cluster/index.ts";
 import { MACHINES_STABLE_MS, MachineStability } from "./machine-stability.ts";
 
 function mapOf(...machines: string[]): ClusterMap {
@@ -10,19 +10,14 @@ function mapOf(...machines: string[]): ClusterMap {
   return { ...emptyMap(clusterId("c".repeat(40))), nodes: new Map(infos.map((info) => [info.id, info])) };
 }
 
-test("an upgrade and a node that changes its machine delay repairs, but a node that joins does not", () => {
+test("a node that changes its machine delays repairs, but a node that joins does not", () => {
   const stability = new MachineStability(mapOf("a"));
-  const isStableAt = (periods: number, minPeerLevel: Level, ...machines: string[]): boolean => {
-    stability.update(
-      mapOf(...machines),
-      { ...NEW_DIRECTORY, createdLevel: 4, minPeerLevel },
-      periods * MACHINES_STABLE_MS,
-    );
+  const isStableAt = (periods: number, ...machines: string[]): boolean => {
+    stability.update(mapOf(...machines), periods * MACHINES_STABLE_MS);
     return stability.isStable;
   };
-  expect([isStableAt(0, 4, "a"), isStableAt(2, 4, "a"), isStableAt(2.5, 5, "a")]).toEqual([false, false, false]);
-  expect(isStableAt(3, 5, "a", "b")).toBe(true);
+  expect(isStableAt(3, "a", "b")).toBe(true);
   expect(stability.newNodes.size).toBe(1);
-  expect([4, 4.5, 5].map((periods) => isStableAt(periods, 5, "a", "c"))).toEqual([false, false, true]);
+  expect([4, 4.5, 5].map((periods) => isStableAt(periods, "a", "c"))).toEqual([false, false, true]);
   expect(stability.newNodes.size).toBe(0);
 });

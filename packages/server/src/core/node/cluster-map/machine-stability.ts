@@ -1,5 +1,5 @@
-import { LEVEL_1, type NodeId, rulesAt } from "../../base/index.ts";
-import { type ClusterMap, machineOf, type RecordedLevels } from "../../replication/cluster/index.ts";
+import { type NodeId } from "../../base/index.ts";
+import { type ClusterMap, machineOf } from "../../replication/cluster/index.ts";
 
 /**
  * Replicas move apart only when no node has changed its machine for this long. Pods change machines one after another
@@ -19,15 +19,12 @@ export class MachineStability {
     this.#map = map;
   }
 
-  update(map: ClusterMap, { minPeerLevel, createdLevel = LEVEL_1 }: RecordedLevels, nowMs: number): void {
-    const { hasMachines } = rulesAt(minPeerLevel);
-    // Nodes declare their machines just after an upgrade is finished.
-    const isUpgrading = !hasMachines && !rulesAt(createdLevel).hasMachines;
-    if (isUpgrading || (map.nodes !== this.#map.nodes && hasChangedMachine(this.#map, map))) this.#changedAtMs = nowMs;
+  update(map: ClusterMap, nowMs: number): void {
+    if (map.nodes !== this.#map.nodes && hasChangedMachine(this.#map, map)) this.#changedAtMs = nowMs;
     for (const [node, atMs] of this.newNodes) if (nowMs - atMs >= MACHINES_STABLE_MS) this.newNodes.delete(node);
     for (const node of map.nodes.keys()) if (!this.#map.nodes.has(node)) this.newNodes.set(node, nowMs);
     this.#map = map;
-    this.isStable = hasMachines && nowMs - this.#changedAtMs >= MACHINES_STABLE_MS;
+    this.isStable = nowMs - this.#changedAtMs >= MACHINES_STABLE_MS;
   }
 }
 

@@ -1,4 +1,4 @@
-import { type ClusterId, clusterId, META_GROUP, rulesAt, type Slot, utf8Bytes } from "../../base/index.ts";
+import { type ClusterId, clusterId, META_GROUP, type Slot, utf8Bytes } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../../execution/state-machine/index.ts";
@@ -7,7 +7,6 @@ import {
   type ChangeComparison,
   type ClusterMap,
   type ClusterSettings,
-  type DirectoryLevels,
   EDIT_MAP,
   encodeMapEdit,
   encodeMembersChange,
@@ -41,7 +40,6 @@ const EARLY_ANNOUNCEMENTS_MAX = 4;
 interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
   readonly map: LocalMap;
-  readonly levels: Pick<DirectoryLevels, "minPeerLevel">;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
   readonly routing: Pick<Routing, "route">;
   readonly recovery: Pick<RecoveryAgent, "isHalted" | "refusal">;
@@ -135,7 +133,7 @@ export class MapChanges {
     }
     if (mayTakePlannedId(map.current, request)) return reply({ kind: isBootstrapped ? "free" : "begin" });
     this.changeMembers(
-      (draft) => admitNode(draft, this.#recordable(info), { ...credentials, founder: plan !== undefined }),
+      (draft) => admitNode(draft, info, { ...credentials, founder: plan !== undefined }),
       (result) => {
         // Only ERR is a definite rejection. After any other error the joining node must retry.
         if (result.type === "error")
@@ -188,7 +186,7 @@ export class MapChanges {
    */
   retry(): void {
     this.#operatorChanges.retry();
-    const self = this.#recordable(this.#self);
+    const self = this.#self;
     const { nodes, users } = this.#deps.map.current;
     if (this.#deps.hints.reachableLeader(META_GROUP) === undefined) return;
     const known = nodes.get(self.id);
@@ -199,14 +197,6 @@ export class MapChanges {
     }
     // Offer the users from this node's settings until the map has users. The first offer that is committed wins.
     if (users?.version === 0) this.#submit(USERS, [encodeUsersChange({ expected: 0, list: users.list })], () => {});
-  }
-
-  /** Leaves out the machine until the upgrade is finished. A new cluster may have machines in its bootstrap plan. */
-  #recordable(info: NodeInfo): NodeInfo {
-    const { levels, map } = this.#deps;
-    const hasMachines =
-      rulesAt(levels.minPeerLevel).hasMachines || map.current.nodes.get(info.id)?.machine !== undefined;
-    return hasMachines ? info : { ...info, machine: undefined };
   }
 
   #submit(

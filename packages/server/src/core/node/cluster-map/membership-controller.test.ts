@@ -4,7 +4,6 @@ import {
   type GroupId,
   groupId,
   index,
-  LEVEL_NEWEST,
   META_GROUP,
   type NodeId,
   nodeId,
@@ -19,7 +18,6 @@ import {
   type GroupReport,
   type MembersChange,
   membershipOf,
-  NEW_DIRECTORY,
 } from "../../replication/cluster/index.ts";
 import { decodeMessage, type MembersMessage, MessageTag } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
@@ -98,9 +96,6 @@ class World {
         indexStateOf: () => undefined,
         reachableLeader: () => this.metaLeader,
         isUp: (node) => !this.down.has(node),
-      },
-      upgrade: {
-        levels: { ...NEW_DIRECTORY, minPeerLevel: LEVEL_NEWEST, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
       },
       propose: (change, complete) => void this.proposed.push({ change, complete }),
     });

@@ -1,12 +1,4 @@
-import {
-  type GroupId,
-  type Index,
-  META_GROUP,
-  NO_REPLICA,
-  type NodeId,
-  type ReplicaId,
-  rulesAt,
-} from "../../base/index.ts";
+import { type GroupId, type Index, META_GROUP, NO_REPLICA, type NodeId, type ReplicaId } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { encodeConfChange, type MemberChange, type RaftCore } from "../../raft/index.ts";
@@ -28,7 +20,6 @@ import {
   type MembersMessage,
 } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import { MachineStability } from "./machine-stability.ts";
 
@@ -45,7 +36,6 @@ interface ControllerDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp" | "isVoteOnly" | "applyLagMsOf" | "indexStateOf">;
   readonly diskReports: ReadonlyMap<NodeId | undefined, DiskReport>;
-  readonly upgrade: Pick<Upgrade, "levels">;
   /** Proposes a change to the meta group, which this node leads. `complete` is always called. */
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
 }
@@ -95,7 +85,7 @@ export class MembershipController {
   tick(): void {
     const { self, env, hints, links, map } = this.#deps;
     this.#trackUnreachable(map.current);
-    this.#machines.update(map.current, this.#deps.upgrade.levels, env.monotonicMs());
+    this.#machines.update(map.current, env.monotonicMs());
     const metaLeader = hints.reachableLeader(META_GROUP);
     const reports = map.current.membership === undefined ? [] : this.#ownReports();
     const corrupt = this.#corruptReplicas();
@@ -113,8 +103,7 @@ export class MembershipController {
     // A new leader waits, because the first reports that it receives may be delayed ones. It also waits while a change
     // of the map is in flight, because an instruction could promote a replica that the change removes.
     if (this.#proposing || env.monotonicMs() - this.#leadsSinceMs < REPORT_MS_MAX) return;
-    // Release 0.1.0 cannot apply a change of the membership.
-    if (rulesAt(this.#deps.upgrade.levels.minPeerLevel).changesMembership) this.#takeNextSteps(map.current);
+    this.#takeNextSteps(map.current);
   }
 
   #trackUnreachable({ nodes }: ClusterMap): void {
@@ -159,7 +148,6 @@ export class MembershipController {
       corrupt,
       areMachinesStable,
       newNodes,
-      listsIntactReplicas: rulesAt(this.#deps.upgrade.levels.minPeerLevel).listsIntactReplicas,
       isUp: (node) => hints.isUp(node),
       unreachableMs,
     });
@@ -176,9 +164,7 @@ export class MembershipController {
     });
   }
 
-  /** Returns none at format level 1, because release 0.1.0 can neither decode the report nor act on it. */
   #corruptReplicas(): ReplicaId[] {
-    if (!rulesAt(this.#deps.upgrade.levels.minPeerLevel).changesMembership) return [];
     return [...this.#deps.replicas.values()].filter(({ corruption }) => corruption !== undefined).map(({ id }) => id);
   }
 

@@ -52,14 +52,16 @@ test.each(pairsOf([DONE, UNKNOWN, LOST, CONFLICT, OWN_CONFLICT, refused("ERR"), 
       propose: () => expect.unreachable(),
       proposeEdit(_edit, { complete, retried }) {
         const ending = endings[attempts++]!;
-        if (attempts === 2) map.current = { version: 1 } as ClusterMap;
         if (ending === OWN_CONFLICT) retried();
         if (typeof ending.reply !== "string") complete(ending.reply);
       },
       wantMap: () => {},
     });
     const replies: Reply[] = [];
-    changes.recordBackup(1, (reply) => replies.push(reply));
+    changes.edit(
+      () => (attempts === 2 ? "impossible" : { expected: 1, lastBackupAtMs: 1 }),
+      (reply) => replies.push(reply),
+    );
     nowMs = REQUEST_MS_MAX;
     changes.retry();
     expect(admitEffect(replies)).toEqual([anyMayTakeEffect(endings.slice(0, attempts))]);

@@ -1,4 +1,4 @@
-import { type NodeId, REQUEST_MS_MAX, SherdError } from "../../base/index.ts";
+import { type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   type ErrorReply,
@@ -95,18 +95,6 @@ const UNKNOWN: ErrorReply = errorReply(
   "INDETERMINATE",
   "the change of the cluster map was not confirmed and may or may not take effect; check the result before you repeat it",
 );
-const NOT_UPGRADED: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "The settings of the cluster need format level 3.").message,
-);
-const CANNOT_RECORD: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
-);
-export const CANNOT_COMPARE: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "Comparing replicas needs format level 4.").message,
-);
-const CANNOT_MOVE: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,
-);
 
 /**
  * Runs an operator's changes of the membership, the settings and the shards, with optimistic concurrency control:
@@ -152,44 +140,41 @@ export class OperatorChanges {
   ): void {
     let firstVersion: number | undefined;
     const plan: Plan = (map) => {
-      if (parameters !== undefined && (coordinatorOf(map) === undefined || !parameters.mayBeStored())) return undefined;
+      if (parameters !== undefined && !parameters.mayBeStored()) return undefined;
       firstVersion ??= map.version;
       // A parameter is set again even if it has the value, because single nodes may have replaced that since.
       const hasParameters = wereSetAfter(map.parameters, parameters?.values ?? {}, firstVersion);
       const current = clusterSettingsOf(map);
       const fields = Object.keys(settings) as (keyof ClusterSettings)[];
       // An operator's choice is stored even if it is the present value, or the upgrade would replace it.
-      const unset = coordinatorOf(map) === undefined ? {} : unsetSafeSettings(map);
+      const unset = unsetSafeSettings(map);
       if (hasParameters && fields.every((field) => settings[field] === current[field] && !(field in unset))) return OK;
-      if (coordinatorOf(map) === undefined) return NOT_UPGRADED;
       return (on) =>
         this.#metaGroup.proposeEdit({ expected: map.version, settings, parameters: parameters?.values }, on);
     };
-    this.#start(plan, true, complete);
+    this.#startEdit(plan, complete);
   }
 
   /** Completes like `changeSettings`. A backup that is older than the recorded one changes nothing. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void {
     const plan: Plan = (map) => {
-      if (coordinatorOf(map) === undefined) return CANNOT_RECORD;
       if (atMs <= (map.lastBackupAtMs ?? 0)) return OK;
       return (on) => this.#metaGroup.proposeEdit({ expected: map.version, lastBackupAtMs: atMs }, on);
     };
-    this.#start(plan, true, complete);
+    this.#startEdit(plan, complete);
   }
 
   /** Completes with OK once this node's map has the resharding plan, or with an error, within REQUEST_MS_MAX. */
   reshard(request: ReshardRequest, isUp: (node: NodeId) => boolean, complete: ReshardCompletion): void {
     let moves: readonly SlotMove[] = [];
     const plan: Plan = (map) => {
-      if (coordinatorOf(map) === undefined) return CANNOT_MOVE;
       const proposal = planReshard(map, request.order, isUp, request.bytesPerSecond);
       if (typeof proposal === "string") return err(proposal);
       const { edit } = proposal;
       moves = proposal.moves;
       return edit === undefined || request.isDryRun === true ? OK : (on) => this.#metaGroup.proposeEdit(edit, on);
     };
-    this.#start(plan, true, (reply) => complete(reply, moves));
+    this.#startEdit(plan, (reply) => complete(reply, moves));
   }
 
   /** Completes like `changeSettings`. `make` returns the edit, the reason why it is refused, or undefined if it is made. */
@@ -199,24 +184,28 @@ export class OperatorChanges {
       if (typeof edit === "string") return err(edit);
       return edit === undefined ? OK : (done) => this.#metaGroup.proposeEdit(edit, done);
     };
-    this.#start(plan, true, complete);
+    this.#startEdit(plan, complete);
   }
 
-  /** Completes like `changeSettings`. The caller must have checked the format level. */
+  /** Completes like `changeSettings`. */
   changeComparison(change: ChangeComparison, complete: (reply: Reply) => void): void {
     const plan: Plan = (map) => {
       const comparison = change(comparisonOf(map), map.version);
       if (comparison === comparisonOf(map)) return OK;
-      if (coordinatorOf(map) === undefined) return CANNOT_COMPARE;
       return (done) => this.#metaGroup.proposeEdit({ expected: map.version, comparison }, done);
     };
-    this.#start(plan, true, complete);
+    this.#startEdit(plan, complete);
   }
 
   cancelReshard(complete: (reply: Reply) => void): void {
     const plan: Plan = ({ reshard, version }) =>
       reshard === undefined ? OK : (on) => this.#metaGroup.proposeEdit({ expected: version, reshard: null }, on);
-    this.#start(plan, true, complete);
+    this.#startEdit(plan, complete);
+  }
+
+  /** Only a map with a coordinator can hold the edited fields, so an edit waits for that. */
+  #startEdit(plan: Plan, complete: (reply: Reply) => void): void {
+    this.#start((map) => (coordinatorOf(map) === undefined ? undefined : plan(map)), true, complete);
   }
 
   #start(plan: Plan, awaitsResult: boolean, complete: (reply: Reply) => void): void {

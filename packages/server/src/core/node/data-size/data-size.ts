@@ -1,4 +1,4 @@
-import { bytesEqual, type GroupId, type NodeId, rulesAt } from "../../base/index.ts";
+import { bytesEqual, type GroupId, type NodeId } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { EvictionReport } from "../../execution/state-machine/index.ts";
 import {
@@ -179,15 +179,14 @@ export class DataSize {
     const sizes: ShardSize[] = [];
     const coordinator = coordinatorOf(this.#deps.map.current);
     for (const { group, term, serves, leads, stateMachine, keyspace } of this.#deps.replicas.values()) {
-      if (!serves || group === coordinator || !rulesAt(stateMachine.level).limitsDataSize) continue;
+      if (!serves || group === coordinator) continue;
       if (stateMachine.dataSize === undefined || stateMachine.slotSource === undefined) continue;
       keyspace.size.maintain();
       // A new leader may not have applied the deletions of its predecessor yet.
       if (!leads || stateMachine.applied.term !== term) continue;
       const slots = stateMachine.slotSource.ownership.report.owned.map(({ from, to, epoch }) => ({ from, to, epoch }));
-      const isFull = rulesAt(stateMachine.level).reportsRefusedWrites ? this.#backpressure?.isFull : undefined;
       const eviction = this.evictionReports.get(group)?.();
-      sizes.push({ group, term, ...stateMachine.dataSize(), slots, eviction, isFull });
+      sizes.push({ group, term, ...stateMachine.dataSize(), slots, eviction, isFull: this.#backpressure?.isFull });
     }
     return sizes;
   }

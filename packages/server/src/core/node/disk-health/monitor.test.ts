@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { DurationHistogram, LEVEL_1 } from "../../base/index.ts";
+import { DurationHistogram } from "../../base/index.ts";
 import { DiskMonitor, diskFindingOf } from "./monitor.ts";
 
 /** A node whose peers write in 1 ms. The result runs it for 20 s, with one WAL write and one iteration per second. */
@@ -9,8 +9,7 @@ function start() {
     env: { log: () => {}, recordEvent: () => {} },
     log: { stats: { syncs }, loadAllowanceMs: 0 },
     replicas: new Map(),
-    map: { current: {} },
-    upgrade: { levels: { inForce: LEVEL_1 } },
+    map: { current: { nodes: new Map() } },
     diskReports: new Map(),
     hints: { send: () => {} },
     eligibility: {},

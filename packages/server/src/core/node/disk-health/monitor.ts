@@ -4,7 +4,6 @@ import {
   type GroupId,
   LOG_WRITE_SLOW_MS,
   type NodeId,
-  rulesAt,
   TICK_MS,
 } from "../../base/index.ts";
 import { type DiskOperation, type Env, type PeerLinks, recordEvent } from "../../env/index.ts";
@@ -13,7 +12,6 @@ import { type CurrentMap, membersOf } from "../../replication/cluster/index.ts";
 import type { Candidate, LeaderEligibility, LeaderHints, Leadership } from "../../replication/leadership/index.ts";
 import { type DiskReport, type DiskState, encodeDiskReport, isDiskStall } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import { ElectionGuard } from "./election-guard.ts";
 import { LeadershipBackoff } from "./leadership-backoff.ts";
@@ -60,7 +58,6 @@ interface DiskMonitorDependencies {
   readonly links: Pick<PeerLinks, "send" | "isUp">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly upgrade: Pick<Upgrade, "levels">;
   readonly diskReports: DiskReports;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
@@ -151,7 +148,7 @@ export class DiskMonitor {
     }
     if (this.isStalled) {
       // Even a slow or full disk is better than a stuck one.
-      const acceptsIneligible = this.#state === "stuck" && this.#exchangesReports;
+      const acceptsIneligible = this.#state === "stuck";
       const isBetter = ({ node, health }: Candidate): boolean =>
         health !== "ineligible" || (acceptsIneligible && !isDiskStall(this.#reports.get(node)?.state));
       this.#guard.bar(nowMs, (replica) => leadership.candidatesOf(replica).some(isBetter));
@@ -178,12 +175,7 @@ export class DiskMonitor {
     for (const { group, leads } of this.#deps.replicas.values()) if (leads) this.#deps.raft.wake(group);
   }
 
-  get #exchangesReports(): boolean {
-    return rulesAt(this.#deps.upgrade.levels.inForce).reportsDiskHealth;
-  }
-
   #broadcast(): void {
-    if (!this.#exchangesReports) return;
     const { self, map, links } = this.#deps;
     const report = { state: this.#state, syncMs: this.#latency.ms, isFallback: this.isFallback() };
     for (const node of map.current.nodes.keys())

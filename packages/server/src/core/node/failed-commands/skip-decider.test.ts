@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, META_GROUP, type NodeId, replicaId, utf8 } from "../../base/index.ts";
+import { groupId, LEVEL_NEWEST, META_GROUP, type NodeId, replicaId, utf8 } from "../../base/index.ts";
 import { NO_BATCH } from "../../execution/state-machine/index.ts";
 import { type ClusterMap, editMap, type MapEdit } from "../../replication/cluster/index.ts";
 import {
@@ -40,16 +40,11 @@ test.each([
   ["members have changed", [...QUORUM, member(3, { obstacle: "members have changed" })]],
   ["no reachable replica", [member(1, { lsn: 5 })]],
 ])("a skip is refused: %s", (reason, members) => {
-  expect(planSkip(MAP, ORDER, members, true)).toContain(reason);
-});
-
-test("a skip needs format level 4", () => {
-  expect(planSkip(MAP, ORDER, QUORUM, false)).toContain("SHERD_LEVEL_NOT_YET");
-  expect(editMap(MAP, planSkip(MAP, ORDER, QUORUM, true) as MapEdit, 8, 3).skips).toBeUndefined();
+  expect(planSkip(MAP, ORDER, members)).toContain(reason);
 });
 
 function outcomeWith(members: readonly ReachableMember[], waitMs = 0): unknown {
-  const map = { current: editMap(MAP, planSkip(MAP, ORDER, QUORUM, true) as MapEdit, 8, 4) };
+  const map = { current: editMap(MAP, planSkip(MAP, ORDER, QUORUM) as MapEdit, 8, LEVEL_NEWEST) };
   let nowMs = 0;
   const decider = new SkipDecider({
     env: { monotonicMs: () => nowMs },

@@ -1,6 +1,6 @@
 /** The conditions under which a command may be skipped. */
 
-import { type GroupId, type Lsn, SherdError } from "../../base/index.ts";
+import { type GroupId, type Lsn } from "../../base/index.ts";
 import { type ClusterMap, type CommandSkip, type MapEdit, membersOf } from "../../replication/cluster/index.ts";
 import type { StopReport } from "../../replication/messages/index.ts";
 import { mayPass, type ReachableMember } from "./stop-reports.ts";
@@ -40,11 +40,8 @@ export function planSkip(
   map: ClusterMap,
   order: SkipOrder,
   members: readonly ReachableMember[],
-  isUpgraded: boolean,
 ): MapEdit | string | undefined {
   const { group, lsn } = order;
-  if (!isUpgraded || map.coordinator === undefined)
-    return new SherdError("SHERD_LEVEL_NOT_YET", "Skipping a command needs format level 4.").message;
   const skips = (map.skips ?? []).filter((skip) => skip.state !== "refused" || skip.group !== group);
   if (skips.some((skip) => skip.group === group && skip.lsn === lsn)) return undefined;
   if (skips.some(({ state }) => state === "fencing")) return "another skip is being decided; try again";

@@ -1,18 +1,8 @@
-import {
-  compareLsns,
-  entryIndexOf,
-  type GroupId,
-  LEVEL_1,
-  type Lsn,
-  META_GROUP,
-  type NodeId,
-  rulesAt,
-} from "../../base/index.ts";
+import { compareLsns, entryIndexOf, type GroupId, type Lsn, META_GROUP, type NodeId } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { type ErrorReply, noEffectError } from "../../execution/commands/index.ts";
 import { type CurrentMap, isFenced, membersOf, type ReplicaInfo } from "../../replication/cluster/index.ts";
 import { encodeStopReports, type ReportedStop, type StopReport } from "../../replication/messages/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
 
 /** Reports older than this are ignored. Nodes repeat them twice a second. */
 const REPORT_MS_MAX = 3_000;
@@ -27,7 +17,6 @@ export interface ReportsDependencies {
   readonly env: Pick<Env, "monotonicMs">;
   readonly links: Pick<PeerLinks, "send" | "isUp">;
   readonly map: CurrentMap;
-  readonly upgrade: Pick<Upgrade, "levelOf">;
 }
 
 export interface ReachableMember extends ReplicaInfo {
@@ -57,14 +46,9 @@ export class StopReports {
     const { self, links, map } = this.#deps;
     if (reports.length > 0 || this.#byNode.has(self)) {
       for (const node of map.current.nodes.keys())
-        if (node !== self && links.isUp(node) && this.isReporting(node)) links.send(node, encodeStopReports(reports));
+        if (node !== self && links.isUp(node)) links.send(node, encodeStopReports(reports));
     }
     this.receive(self, reports);
-  }
-
-  /** False for a node of an older release. */
-  isReporting(node: NodeId): boolean {
-    return rulesAt(this.#deps.upgrade.levelOf(node) ?? LEVEL_1).reportsFailedCommands;
   }
 
   receive(from: NodeId, reports: readonly StopReport[]): void {

@@ -163,14 +163,10 @@ export class StoppedReplicas {
   }
 
   /** The command must be in the leader's SSTables, because a command that fails only on replay would stop the leader too. */
-  hasLeaderApplied({ group, minMatchIndex }: Replica, { entry }: CommandStop): boolean {
-    const { hints, stopReports } = this.#deps;
-    return stopReports.reachableMembersOf(group).some(({ node, report }) => {
-      if (report !== undefined) return report.leads && report.releasable >= entry.index;
-      // A leader of an older release sends no reports. The match index in its hints is at most its applied index.
-      const leads = hints.hasActiveLeader(group) && hints.reachableLeader(group) === node;
-      return leads && !stopReports.isReporting(node) && minMatchIndex >= entry.index;
-    });
+  hasLeaderApplied({ group }: Replica, { entry }: CommandStop): boolean {
+    return this.#deps.stopReports
+      .reachableMembersOf(group)
+      .some(({ report }) => report?.leads === true && report.releasable >= entry.index);
   }
 
   /** Stopped replicas are rebuilt in the order of their ids, so that the leader does not have the only copy. */

@@ -1,9 +1,8 @@
-import { type GroupId, type NodeId, rulesAt, TICK_MS } from "../../base/index.ts";
+import { type GroupId, type NodeId, TICK_MS } from "../../base/index.ts";
 import { type Env, type PeerLinks, recordEvent } from "../../env/index.ts";
 import { type CurrentMap, membersOf } from "../../replication/cluster/index.ts";
 import type { LeaderEligibility } from "../../replication/leadership/index.ts";
 import { encodeLinkReport, type LinkReport } from "../../replication/messages/index.ts";
-import type { Upgrade } from "../../replication/upgrade/index.ts";
 import { LeadershipBackoff, upperMedian } from "../disk-health/index.ts";
 import { LinkRecord, REPORT_INTERVAL_MS } from "./link-record.ts";
 import { ProcessStalls } from "./process-stalls.ts";
@@ -38,7 +37,6 @@ interface NetworkMonitorDependencies {
   readonly links: Pick<PeerLinks, "send" | "isUp" | "healthOf" | "hasBetterConnectedPeer" | "peersWithMoreLinks">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, unknown>;
-  readonly upgrade: Pick<Upgrade, "levels">;
   readonly eligibility: LeaderEligibility;
 }
 
@@ -78,10 +76,10 @@ export class NetworkMonitor {
 
   /** `count` is the running number of the tick. */
   tick(count: number, nowMs: number): void {
-    const { links, upgrade, eligibility } = this.#deps;
+    const { links, eligibility } = this.#deps;
     this.#nowMs = nowMs;
     this.#stalls.tick(count, nowMs);
-    if ((count * TICK_MS) % REPORT_INTERVAL_MS !== 0 || !rulesAt(upgrade.levels.inForce).reportsLinkHealth) return;
+    if ((count * TICK_MS) % REPORT_INTERVAL_MS !== 0) return;
     this.#findPeers();
     for (const [node, record] of this.#records) record.update(nowMs, links.healthOf(node)?.roundTripMs);
     this.#quorumMs = this.costOfQuorum((node) => {

@@ -63,7 +63,6 @@ export class NumberedPubSub {
   #subscribers: LocalSubscribers = NO_SUBSCRIBERS;
   #groups: readonly GroupId[] = [];
   #isMember: boolean;
-  #hasRule = false;
   #inFlightBytes = 0;
 
   constructor(deps: Dependencies) {
@@ -87,7 +86,7 @@ export class NumberedPubSub {
         broadcast.send(message);
         this.#send(self, message);
       },
-      queuedBytes: (to) => (to === self ? 0 : links.queuedBytes(to, MessageTag.published)),
+      queuedBytes: (to) => (to === self ? 0 : links.queuedBytes(to, MessageTag.nodePublished)),
     });
     this.#isMember = map.current.nodes.has(self);
     map.onChange(() => this.#onMap());
@@ -100,17 +99,15 @@ export class NumberedPubSub {
     this.#subscribers = subscribers;
   }
 
-  /** Whether this node's messages are acknowledged only when they are safe. */
+  /** Whether this node's messages are acknowledged only when they are safe. A node without peers need not wait. */
   get confirms(): boolean {
     const { self, map } = this.#deps;
-    const isAlone = map.current.nodes.size === 1 && map.current.nodes.has(self);
-    return !isAlone && this.#isNumbered;
+    return map.current.nodes.size !== 1 || !map.current.nodes.has(self);
   }
 
   /** Sends a message to all other nodes that are reachable now, in order and at most once. */
   publish(published: Published): void {
     if (this.confirms) this.#publisher.publish(published);
-    else this.#deps.broadcast.publish(published);
   }
 
   /** Like `publish`, but waits for the other nodes and counts their deliveries. `done` may be called at once. */
@@ -122,7 +119,7 @@ export class NumberedPubSub {
       done(isSafe, deliveries);
     };
     if (this.confirms) this.#publisher.publishAndConfirm(published, end);
-    else this.#deps.peerClients.publish(published, (deliveries) => end(true, deliveries));
+    else end(true, 0);
   }
 
   /** See `Publisher.confirm`. `confirms` must be true. */
@@ -183,7 +180,7 @@ export class NumberedPubSub {
   /** The events come first, so that a node which still hears from a leader has had its report on them too. */
   #reportTo(nodes: readonly NodeId[]): void {
     this.events.report(nodes);
-    if (this.#isNumbered) this.shards.report(nodes);
+    this.shards.report(nodes);
   }
 
   get hasWork(): boolean {
@@ -202,13 +199,8 @@ export class NumberedPubSub {
 
   tick(nowMs: number): void {
     this.shards.tick(nowMs);
-    if (this.#isNumbered) this.#receiver.tick(nowMs, this.#groups);
+    this.#receiver.tick(nowMs, this.#groups);
     this.events.tick(nowMs, this.#receiver.awakeMs);
-  }
-
-  get #isNumbered(): boolean {
-    this.#hasRule ||= this.#deps.upgrade.clusterRules.numbersMessages;
-    return this.#hasRule;
   }
 
   /** The iteration or the event that causes the message also writes it. */

@@ -5,7 +5,7 @@ import { RECORD_PUBLISH, SHARD_MESSAGES_CODEC } from "../../execution/state-mach
 import type { CurrentMap } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
 import { encodeNumbered, MessageTag, NO_CONFIRMATION, type Published } from "../../replication/messages/index.ts";
-import { isLevelTooLow, type Routing } from "../../replication/routing/index.ts";
+import { type Routing } from "../../replication/routing/index.ts";
 import type { Broadcast } from "../broadcast.ts";
 import type { RecoveryAgent } from "../lost-quorum/recovery-agent.ts";
 import type { PeerClients } from "../peer-clients.ts";
@@ -128,8 +128,7 @@ export class Publisher {
     const record = { type: "record", process: this.process as number, number: this.#unrecordedNumber } as const;
     const args = [SHARD_MESSAGES_CODEC.encode([record])];
     const request = { spec: RECORD_PUBLISH, args, slot: slot(0), shard, redirect: false, allowStale: false };
-    // The promise begins when all shards have the format level. An absent node can put that off after the upgrade is finished.
-    const complete = (reply: Reply): void => onLogged(reply.type !== "error" || isLevelTooLow(reply));
+    const complete = (reply: Reply): void => onLogged(reply.type !== "error");
     routing.route(shard, { ...request, complete }, args);
     env.requestIteration();
   }

@@ -1,6 +1,5 @@
 /** The status of the comparison of replicas. */
 
-import { rulesAt } from "../../base/index.ts";
 import {
   type ClusterMap,
   comparisonOf,
@@ -12,7 +11,7 @@ import type { Replica } from "../../replication/replica/index.ts";
 import type { CheckStatus, Problem } from "./model.ts";
 
 export function checkStatusOf(map: ClusterMap, { group, stateMachine }: Replica): CheckStatus | undefined {
-  if (stateMachine.comparison === undefined || !rulesAt(stateMachine.level).comparesReplicas) return undefined;
+  if (stateMachine.comparison === undefined) return undefined;
   const { next, request, rows, missed, completeAtMs } = stateMachine.comparison.progress;
   const lastCompleteAtMs = completeAtMs === 0 ? undefined : completeAtMs;
   return { isRunning: next !== undefined, request, rows, missed: nodeNamesOf(map, group, missed), lastCompleteAtMs };

@@ -20,7 +20,6 @@ import {
   type LeaderEligibility,
   type LeaderHints,
 } from "../../replication/leadership/index.ts";
-import type { DatabaseHint } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Routing } from "../../replication/routing/index.ts";
 import type { Opening, Upgrade } from "../../replication/upgrade/index.ts";
@@ -380,7 +379,7 @@ export class StatusCollector {
       if (scope === "led" && replica?.leads !== true) continue;
       const databases =
         fromLeaders?.get(group)?.map((counts, database) => ({ ...counts, database })) ??
-        (replica?.serves === true ? databasesOf(replica) : this.#hintedDatabases(group));
+        (replica?.serves === true ? databasesOf(replica) : (this.#deps.hints.leaderOf(group)?.databases ?? []));
       for (const { database, keys, expiring } of databases) {
         const sum = sums[database] as (typeof sums)[number];
         sum.keys += keys;
@@ -388,12 +387,6 @@ export class StatusCollector {
       }
     }
     return sums;
-  }
-
-  /** A leader of release 0.2.0 or older reports only its number of keys. They count in database 0, without TTLs. */
-  #hintedDatabases(group: GroupId): readonly DatabaseHint[] {
-    const hint = this.#deps.hints.leaderOf(group);
-    return hint?.databases ?? [{ database: 0, keys: hint?.keys ?? 0, expiring: 0 }];
   }
 
   #replicationOffsets(): ReplicationOffsets {

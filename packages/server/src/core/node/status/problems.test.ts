@@ -101,8 +101,7 @@ test("a corrupt replica names the unreachable members that its rebuild waits for
     { node: PEER, name: "b", up: false, droppedMessages: 0 },
     { node: nodeId("d".repeat(40)), name: "d", up: false, droppedMessages: 0 },
   ];
-  const levels = { ...idleStatusModel(SELF, MAP).levels, minPeerLevel: LEVEL_NEWEST };
-  expect(problemsWith({ peers, levels, replicas: [follower(1, { damaged: "bad row" }), follower(2)] })).toEqual([
+  expect(problemsWith({ peers, replicas: [follower(1, { damaged: "bad row" }), follower(2)] })).toEqual([
     expect.stringMatching(/^replica-damaged: .* will be rebuilt when b can be reached: bad row$/),
     "node-unreachable: not connected to b, d",
   ]);

@@ -1,4 +1,4 @@
-import { describeDatabases, type GroupId, MIB, NO_DATABASES, rulesAt } from "../../base/index.ts";
+import { describeDatabases, type GroupId, MIB, NO_DATABASES } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import { mismatchProblems } from "./checks.ts";
@@ -203,10 +203,7 @@ function groupsNotCreated({ id, map, replicas }: NodeObservations): GroupId[] {
 }
 
 /** Describes when a corrupt replica will be rebuilt. */
-function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: ReplicaState): string {
-  if (!rulesAt(levels.minPeerLevel).changesMembership) {
-    return "will be rebuilt when the upgrade is finished (`sherd cluster upgrade --finish`)";
-  }
+function rebuildOutlook({ map, peers }: NodeObservations, { group }: ReplicaState): string {
   const members = new Set(membersOf(map, group).map(({ node }) => node));
   const unreachable = peers.filter(({ node, up }) => !up && members.has(node)).map(({ name }) => name);
   if (unreachable.length > 0) return `will be rebuilt when ${listed(unreachable)} can be reached`;
@@ -242,7 +239,7 @@ function expiryProblems({ expirySuspended, standby }: NodeObservations): Problem
 
 const secondsOf = (ms: number): string => `${Math.abs(ms / 1_000).toFixed(1)} s`;
 
-function timeProblems({ clock, map, logTimesAhead, levels }: NodeObservations): Problem[] {
+function timeProblems({ clock, map, logTimesAhead }: NodeObservations): Problem[] {
   const problems: Problem[] = [];
   if (clock.isSkewed) {
     const skew = `${secondsOf(clock.offsetMs)} ${clock.offsetMs > 0 ? "ahead of" : "behind"}`;
@@ -263,10 +260,7 @@ function timeProblems({ clock, map, logTimesAhead, levels }: NodeObservations): 
       logTimesAhead.map(({ group }) => group),
     );
     const ahead = secondsOf(Math.max(...logTimesAhead.map(({ aheadMs }) => aheadMs)));
-    const outlook = rulesAt(levels.inForce).lowersLogTime
-      ? "TTLs, scripts and cross-shard requests are refused there until the expired keys are deleted and the time is set back"
-      : "TTLs are wrong there until the upgrade is finished (`sherd cluster upgrade --finish`)";
-    const text = `the time of ${groups} is ${ahead} ahead of the clocks: ${outlook}`;
+    const text = `the time of ${groups} is ${ahead} ahead of the clocks: TTLs, scripts and cross-shard requests are refused there until the expired keys are deleted and the time is set back`;
     problems.push({ kind: "log-time-ahead", unready: false, text });
   }
   return problems;

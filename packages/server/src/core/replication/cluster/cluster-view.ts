@@ -47,10 +47,8 @@ export interface Observations {
   readonly reports: ReadonlyMap<GroupId, GroupReport>;
   /** Replicas that their nodes report as corrupt: they have discarded their rows and only vote. */
   readonly corrupt: ReadonlySet<ReplicaId>;
-  /** True once the upgrade is finished and no node has changed its machine for a while. Repairs wait for that. */
+  /** True once no node has changed its machine for a while. Repairs wait for that. */
   readonly areMachinesStable?: boolean;
-  /** True if every node knows `Membership.removedIntact`. */
-  readonly listsIntactReplicas?: boolean;
   /** The nodes that have joined so recently that others of their machine may be about to follow. */
   readonly newNodes?: Pick<ReadonlySet<NodeId>, "has">;
   isUp(node: NodeId): boolean;

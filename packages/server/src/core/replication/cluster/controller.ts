@@ -311,7 +311,7 @@ function replaceCorrupt(view: ClusterView): void {
 /** The record of an intact replica lets an archive tell a later return to its node from a rebuild there. */
 function retire({ draft, observed }: ClusterView, group: GroupId, { replica, damaged }: ReplicaInfo): void {
   draft.retire(group, replica);
-  if (observed.listsIntactReplicas !== true || damaged === true || observed.corrupt.has(replica)) return;
+  if (damaged === true || observed.corrupt.has(replica)) return;
   if (!comparisonOf(draft.map).mismatches.some((one) => one.group === group)) draft.markRemovedIntact(replica);
 }
 

@@ -133,7 +133,6 @@ export {
   RESP_PORT_MODES,
   type RespPortMode,
   SAFE_SETTINGS,
-  storableSettings,
   unsetSafeSettings,
 } from "./settings.ts";
 export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecommendation } from "./shard-count.ts";

@@ -81,7 +81,7 @@ describe.each([
 
 test("an edit of settings keeps the other settings", () => {
   const others = {
-    leadersFollowTraffic: false,
+    leadersFollowTraffic: true,
     readLeases: false,
     notifyKeyspaceEvents: "",
     tableCompression: true,
@@ -95,10 +95,10 @@ test("an edit of settings keeps the other settings", () => {
     maxDataSize: 0,
     maxmemoryPolicy: "noeviction",
   };
-  expect(clusterSettingsOf(plan)).toEqual({ atomicMultiKeyCommands: false, orderedPipelines: false, ...others });
+  expect(clusterSettingsOf(plan)).toEqual({ atomicMultiKeyCommands: true, orderedPipelines: false, ...others });
   const first = editMap(plan, { expected: 0, settings: { orderedPipelines: true } }, 3);
-  const second = editMap(first, { expected: 3, settings: { atomicMultiKeyCommands: true } }, 4);
-  expect(clusterSettingsOf(second)).toEqual({ atomicMultiKeyCommands: true, orderedPipelines: true, ...others });
+  const second = editMap(first, { expected: 3, settings: { atomicMultiKeyCommands: false } }, 4);
+  expect(clusterSettingsOf(second)).toEqual({ atomicMultiKeyCommands: false, orderedPipelines: true, ...others });
 });
 
 test("an edit that could not be applied is not decoded", () => {

@@ -1,4 +1,3 @@
-import { firstLevelOf, type Rule, type Rules } from "../../base/index.ts";
 import {
   byteLimit,
   EVENT_CLASSES,
@@ -60,12 +59,6 @@ export interface SettingDeclaration<Value> {
   readonly syntax: SettingSyntax<Value>;
   /** Upgraded clusters get this value too, so a change of it is a change of their behavior. */
   readonly default: Value;
-  /** Nodes reject a map with a setting that they do not know, so the setting can be changed only under this rule. */
-  readonly rule: Rule;
-  /** A value that was added after the setting. */
-  readonly laterValue?: { readonly value: Value; readonly rule: Rule };
-  /** Before the rule holds, setting the default succeeds and stores nothing, because scripts set it routinely. */
-  readonly acceptsDefaultEarly?: true;
   readonly help: string;
   /** The page with the details, relative to docs/run. */
   readonly page: string;
@@ -76,12 +69,12 @@ const CHECK_RATE_MIN = 256 * 1024;
 /** A lower `replicaCopyRate` is almost certainly a number whose unit was forgotten. */
 const COPY_RATE_MIN = 256 * 1024;
 
+/** Nodes reject a map with a setting that they do not know, so a new one may be stored only under a new rule. */
 export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<ClusterSettings[One]> } = {
   atomicMultiKeyCommands: {
     name: "atomic-multi-key-commands",
     syntax: YES_OR_NO,
     default: true,
-    rule: "hasCoordinator",
     help: "`MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH` are atomic over all shards, instead of within each.",
     page: "../guide/guarantees.md#atomicity",
   },
@@ -89,8 +82,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "ordered-pipelines",
     syntax: yesNoOr("slot"),
     default: false,
-    rule: "hasCoordinator",
-    laterValue: { value: "slot", rule: "ordersPipelinesBySlot" },
     help: "A connection's requests take effect in order also across shards.",
     page: "../guide/guarantees.md#order",
   },
@@ -98,7 +89,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "notify-keyspace-events",
     syntax: EVENT_CLASSES,
     default: "",
-    rule: "hasCoordinator",
     help: "The keyspace notifications to send.",
     page: "../use/notifications.md#keyspace-notifications",
   },
@@ -106,7 +96,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "leaders-follow-traffic",
     syntax: YES_OR_NO,
     default: true,
-    rule: "hasCoordinator",
     help: "A shard's leadership moves to the node that receives most of its requests.",
     page: "operations.md#where-leaders-run",
   },
@@ -114,7 +103,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "read-leases",
     syntax: YES_OR_NO,
     default: false,
-    rule: "hasCoordinator",
     help: "Leaders serve reads under a lease, which saves a round trip but relies on the rates of the nodes' clocks.",
     page: "operations.md#read-leases",
   },
@@ -122,8 +110,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "read-only",
     syntax: YES_OR_NO,
     default: false,
-    rule: "hasReadOnly",
-    acceptsDefaultEarly: true,
     help: "Writes fail with `READONLY`, as on a Redis replica.",
     page: "../guide/standby.md",
   },
@@ -131,7 +117,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "paged-scans",
     syntax: YES_OR_NO,
     default: false,
-    rule: "pagesScans",
     help: "`SCAN` in a script or transaction returns pages in a database of any size.",
     page: "../use/command-differences.md#keys-randomkey-and-dbsize",
   },
@@ -139,7 +124,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "table-compression",
     syntax: YES_OR_NO,
     default: true,
-    rule: "compressesTables",
     help: "New SSTables are compressed.",
     page: "scaling.md#compression",
   },
@@ -147,7 +131,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "replica-check-interval",
     syntax: integerFrom(0),
     default: 86_400,
-    rule: "comparesReplicas",
     help: "The seconds between two background checks of a shard's replicas, or 0 for none.",
     page: "verify.md#the-background-check",
   },
@@ -155,7 +138,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "replica-check-rate",
     syntax: integerFrom(CHECK_RATE_MIN),
     default: 4 * 1024 * 1024,
-    rule: "comparesReplicas",
     help: "The bytes per second that a node reads for those checks.",
     page: "verify.md#the-background-check",
   },
@@ -163,7 +145,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "replica-copy-rate",
     syntax: byteLimit(COPY_RATE_MIN),
     default: 0,
-    rule: "limitsCopyRate",
     help: "The uncompressed bytes per second of the snapshots that a node sends.",
     page: "../guide/monitoring.md#replica-copies",
   },
@@ -171,8 +152,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "max-data-size",
     syntax: byteLimit(),
     default: 0,
-    rule: "limitsDataSize",
-    acceptsDefaultEarly: true,
     help: "The ceiling for the logical bytes of the whole cluster.",
     page: "data-size.md",
   },
@@ -180,8 +159,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "maxmemory-policy",
     syntax: oneOf(MAXMEMORY_POLICIES),
     default: "noeviction",
-    rule: "limitsDataSize",
-    acceptsDefaultEarly: true,
     help: "What happens above that ceiling.",
     page: "data-size.md",
   },
@@ -189,7 +166,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "resp-port-mode",
     syntax: oneOf(RESP_PORT_MODES),
     default: "cluster",
-    rule: "storesNodeDefaults",
     help: "The default of the startup setting `respPortMode`.",
     page: "../guide/install.md#the-preset",
   },
@@ -197,7 +173,6 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     name: "close-when-cut-off",
     syntax: YES_OR_NO,
     default: false,
-    rule: "storesNodeDefaults",
     help: "The default of the startup setting `closeWhenCutOff`.",
     page: "../guide/install.md#the-preset",
   },
@@ -226,7 +201,7 @@ export type Preset = (typeof PRESETS)[number];
 
 /**
  * The settings that a preset puts into a cluster's first map. Each initial node computes that map by itself, so a
- * released preset must never change. Releases before format level 7 refuse a cluster file with a preset.
+ * released preset must never change.
  */
 export const PRESET_SETTINGS: Readonly<Record<Preset, Partial<ClusterSettings>>> = {
   redis: { respPortMode: "single", closeWhenCutOff: true, orderedPipelines: true, pagedScans: true },
@@ -278,23 +253,4 @@ export function parseClusterSetting(name: string, text: string): Partial<Cluster
   if (field === undefined) return undefined;
   const parsed = CLUSTER_SETTINGS[field].syntax.parse(text);
   return typeof parsed === "string" ? parsed : { [field]: parsed.value };
-}
-
-/**
- * Returns the settings that a map edit may have under `rules`, or says which one needs a higher format level. Whether
- * the map can hold settings at all, which is the rule `hasCoordinator`, must be checked against a current map.
- */
-export function storableSettings(given: Partial<ClusterSettings>, rules: Rules): Partial<ClusterSettings> | string {
-  const storable = { ...given };
-  const lacks = (rule: Rule): boolean => rule !== "hasCoordinator" && !rules[rule];
-  const refusal = (what: string, rule: Rule): string => `\`${what}\` needs format level ${firstLevelOf(rule)}.`;
-  for (const field of FIELDS.filter((one) => one in given)) {
-    const { name, rule, laterValue, acceptsDefaultEarly } = CLUSTER_SETTINGS[field];
-    if (laterValue !== undefined && given[field] === laterValue.value && lacks(laterValue.rule))
-      return refusal(`${name} ${laterValue.value}`, laterValue.rule);
-    if (!lacks(rule)) continue;
-    if (acceptsDefaultEarly !== true || given[field] !== DEFAULTS[field]) return refusal(name, rule);
-    delete storable[field];
-  }
-  return storable;
 }

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { firstLevelOf, LEVEL_4 } from "../../base/index.ts";
 import { integer, OK } from "../../execution/commands/index.ts";
 import { CHECK_PROGRESS_CODEC, COMPARE_PROGRESS } from "../../execution/state-machine/index.ts";
 import type { ComparisonMessage } from "../messages/index.ts";
@@ -16,7 +15,6 @@ function startOfCheck(busyUntilMs: number): number {
     term: 1,
     requests: { canSubmit: false },
     stateMachine: {
-      level: LEVEL_4,
       applied: { term: 1, confState: { voters: [], votersOutgoing: [] } },
       comparison: { progress: { request: 0, endedRequest: 0, endedAtMs: 0, missed: [] } },
     },
@@ -47,10 +45,8 @@ test("a store that never rests delays a background check only for a while", () =
   expect(startOfCheck(Number.POSITIVE_INFINITY)).toBe(IDLE_STORE_WAIT_MS);
 });
 
-const RECORDING_LEVEL = firstLevelOf("recordsEqualReplicas");
-
 /** Runs a check of two ranges in term 7, and returns its `equalTerm`. `flaw` concerns replica 3 in the first range. */
-function equalTermAfter(level: number, before: number, flaw?: "differs" | "is silent"): number {
+function equalTermAfter(before: number, flaw?: "differs" | "is silent"): number {
   let nowMs = 0;
   const progress = { request: 0, endedRequest: 0, endedAtMs: 0, completeAtMs: 0, missed: [], equalTerm: before };
   const comparison: { progress: { endedAtMs: number; equalTerm: number; next?: unknown } } = { progress };
@@ -77,9 +73,7 @@ function equalTermAfter(level: number, before: number, flaw?: "differs" | "is si
     map: { current: { nodes: new Map(), shards: [{ group: 1, replicas }] } },
     mapChanges: { changeComparison: (_: unknown, complete: (reply: unknown) => void) => complete(OK) },
     hints: { isUp: () => true, isVoteOnly: () => false },
-    replicas: new Map([
-      [1, { group: 1, leads: true, term: 7, requests, stateMachine: { level, applied, comparison } }],
-    ]),
+    replicas: new Map([[1, { group: 1, leads: true, term: 7, requests, stateMachine: { applied, comparison } }]]),
     store: {},
     wake() {},
     send,
@@ -89,11 +83,10 @@ function equalTermAfter(level: number, before: number, flaw?: "differs" | "is si
   return comparison.progress.equalTerm;
 }
 
-test("a check that finds all voters equal records its term, but not at a level that has no field for it", () => {
-  expect(equalTermAfter(RECORDING_LEVEL, 3)).toBe(7);
-  expect(equalTermAfter(RECORDING_LEVEL - 1, 0)).toBe(0);
+test("a check that finds all voters equal records its term", () => {
+  expect(equalTermAfter(3)).toBe(7);
 });
 
 test.each(["differs", "is silent"] as const)("a check rules out no split if a voter %s in one range", (flaw) => {
-  expect(equalTermAfter(RECORDING_LEVEL, 3, flaw)).toBe(3);
+  expect(equalTermAfter(3, flaw)).toBe(3);
 });

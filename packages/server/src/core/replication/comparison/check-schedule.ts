@@ -1,4 +1,4 @@
-import { coverageProbe, rulesAt, type Term, term as termOf } from "../../base/index.ts";
+import { coverageProbe, type Term, term as termOf } from "../../base/index.ts";
 import { CHECK_PROGRESS_CODEC, type CheckProgress, COMPARE_PROGRESS } from "../../execution/state-machine/index.ts";
 import { clusterSettingsOf, comparisonOf } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -93,8 +93,8 @@ export class CheckSchedule {
 
   /** Returns the check that this replica should continue or begin. */
   #dueCheckOf({ leads, term, stateMachine }: Replica, timeMs: number): CheckProgress | undefined {
-    const { applied, level, comparison } = stateMachine;
-    if (!leads || comparison === undefined || !rulesAt(level).comparesReplicas) return undefined;
+    const { applied, comparison } = stateMachine;
+    if (!leads || comparison === undefined) return undefined;
     if (applied.term !== term || applied.confState.votersOutgoing.length > 0) return undefined;
     const { progress } = comparison;
     if (progress.request >= this.#request) {
@@ -109,7 +109,7 @@ export class CheckSchedule {
       next: FIRST_POSITION,
       rows: 0,
       missed: [],
-      equalSoFarTerm: rulesAt(level).recordsEqualReplicas ? term : NO_TERM,
+      equalSoFarTerm: term,
     };
   }
 

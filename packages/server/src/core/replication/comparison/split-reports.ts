@@ -16,7 +16,7 @@ export class SplitReports {
 
   tick(): void {
     const { history } = this.#deps;
-    if (history.isExchanged) for (const replica of history.diverged) this.#report(replica);
+    for (const replica of history.diverged) this.#report(replica);
   }
 
   #report(replica: Replica): void {

@@ -21,7 +21,6 @@ export interface ComparisonDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** See `HistoryGuard`. */
   readonly history: {
-    readonly isExchanged: boolean;
     readonly diverged: readonly Replica[];
     attach(group: GroupId, message: Uint8Array): Uint8Array;
   };

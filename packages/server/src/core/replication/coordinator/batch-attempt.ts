@@ -87,8 +87,7 @@ export interface AttemptOptions {
   readonly timeMs: number;
   /** Whether to lock the keys before fetching them (pessimistic locking), because the last attempt had a conflict. */
   readonly locksFirst: boolean;
-  /** Undefined if the attempt must not skip its fetch. */
-  readonly fetchPolicy: FetchPolicy | undefined;
+  readonly fetchPolicy: FetchPolicy;
   /** Undefined if the attempt must be logged even if it changes nothing. */
   readonly validator: ReadValidator | undefined;
   /** The batch takes no further request once a pass has lasted this long. */
@@ -232,7 +231,7 @@ export class BatchAttempt {
   #maySkipFetch(): boolean {
     const { batch } = this;
     if (!batch.isComplete || batch.scripts.lacksText || this.#isTooLarge) return false;
-    return this.#options.fetchPolicy?.trusts(batch, this.#deps.env.monotonicMs()) === true;
+    return this.#options.fetchPolicy.trusts(batch, this.#deps.env.monotonicMs());
   }
 
   *yieldIfLarge(): Task<void> {

@@ -1,4 +1,4 @@
-import { assert, counterStart, coverageProbe, type GroupId, rulesAt } from "../../base/index.ts";
+import { assert, counterStart, coverageProbe, type GroupId } from "../../base/index.ts";
 import { type ErrorReply, err, type Reply } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
@@ -170,7 +170,7 @@ export class BatchLoop {
   }
 
   tick(): void {
-    this.#load.tick(rulesAt(this.replica.stateMachine.level).reportsCoordinatorLoad);
+    this.#load.tick();
     this.#shards.tick();
     this.#proposal?.propose();
     this.#mapUpdater.update();
@@ -224,12 +224,11 @@ export class BatchLoop {
     const id = this.#nextId();
     if (this.#deps.clock.isFarAhead(this.#timeMs)) this.#timeMs = 0;
     const timeMs = Math.max(this.#timeMs, this.#deps.clock.timeMs());
-    const fetchPolicy = rulesAt(this.#batchDeps.currentLevel()).overlapsBatches ? this.#fetchPolicy : undefined;
     const options = {
       id,
       timeMs,
       locksFirst: this.#lastOutcome === "conflict",
-      fetchPolicy,
+      fetchPolicy: this.#fetchPolicy,
       validator: this.#lastOutcome !== "conflict" && this.#validator.accepts(selected) ? this.#validator : undefined,
       passMs: this.#passMs,
       timeouts,
@@ -303,7 +302,7 @@ export class BatchLoop {
       this.#lastOutcome = "rejected";
       return;
     }
-    const mayOverlap = rulesAt(batch.context.level).overlapsBatches && !batch.wholeKeyspace.isLocked;
+    const mayOverlap = !batch.wholeKeyspace.isLocked;
     this.#batchDeps.escalatedPipelines.record(requests, batch.results);
     this.#shards.finish(shardsToFinish, id, cacheWrites(this.#batchDeps, batch), mayOverlap);
     this.#countBatch(requests, batch.results);

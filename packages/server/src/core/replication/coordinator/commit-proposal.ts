@@ -1,4 +1,4 @@
-import { assert, coverageProbe, rulesAt, slot as toSlot } from "../../base/index.ts";
+import { assert, coverageProbe, slot as toSlot } from "../../base/index.ts";
 import { type EventKind, type NewEvent, recordEvent } from "../../env/index.ts";
 import {
   type ErrorReply,
@@ -47,8 +47,6 @@ export class CommitProposal {
   readonly #waiting: readonly QueuedRequest[];
   readonly #results: readonly RequestResult[];
   readonly #args: readonly Uint8Array[];
-  /** The record has the messages of the scripts, which every replica of the group can then send. */
-  readonly #logsMessages: boolean;
   #isInFlight = false;
   readonly #outcome = new Outcome("write");
   #hasLostLeadership = false;
@@ -71,8 +69,8 @@ export class CommitProposal {
     );
     const record = DECISION_CODEC.encode({ ...decision, replies });
     const messages = results.flatMap(({ effects }) => effects.filter((effect) => effect.type === "publish"));
-    this.#logsMessages = messages.length > 0 && rulesAt(replica.stateMachine.level).numbersMessages;
-    this.#args = this.#logsMessages ? [record, SHARD_MESSAGES_CODEC.encode(messages)] : [record];
+    // The record has the messages of the scripts, which every replica of the group can then send.
+    this.#args = messages.length > 0 ? [record, SHARD_MESSAGES_CODEC.encode(messages)] : [record];
     // The client's node learns of these changes only from the reply, which may be lost.
     for (const { effects } of results)
       for (const effect of effects)
@@ -117,7 +115,7 @@ export class CommitProposal {
       let hasPublished = false;
       for (const effect of effects) {
         if (effect.type === "databaseChange") changes = (changes ?? new Set<string>()).add(effect.change);
-        else if (effect.type === "publish" && this.#logsMessages) hasPublished = true;
+        else if (effect.type === "publish") hasPublished = true;
         else scripts.onEffect(effect);
       }
       // The client's node records the changes, because only it knows the user and the address.

@@ -46,13 +46,13 @@ export class LoadReporter {
   }
 
   /** Without `isUnderstood`, some nodes may be of a release that refuses reports, and the counts are dropped. */
-  tick(isUnderstood: boolean): void {
+  tick(): void {
     if (this.#unreported.size === 0) return;
     const { env, map } = this.#deps;
     if (env.monotonicMs() < this.#dueMs) return;
     this.#dueMs = env.monotonicMs() + REPORT_INTERVAL_MS;
     const reports = new Map<GroupId, [Counts, ...Counts[]]>();
-    for (const counts of isUnderstood ? this.#unreported.values() : []) {
+    for (const counts of this.#unreported.values()) {
       const group = map.shardOf(counts.slot);
       if (group === undefined) continue;
       const report = reports.get(group);

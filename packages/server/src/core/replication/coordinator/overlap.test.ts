@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { firstLevelOf, latin1Bytes, slot } from "../../base/index.ts";
+import { latin1Bytes, slot } from "../../base/index.ts";
 import { slotOfKey } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
-import { FINISH, PREPARE, PREPARE_CODEC } from "../../execution/state-machine/index.ts";
+import { FINISH, PREPARE_CODEC } from "../../execution/state-machine/index.ts";
 import { type Job, type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 
 // With five shards, the keys a, b and c lie in three different ones.
@@ -25,8 +25,8 @@ function start(cluster: TestCluster, job: Job): { reply?: string } {
 }
 
 /** Returns a cluster that has committed INCREMENTS, and whose `finish` messages are in flight. */
-function beforeFinish(level?: number): TestCluster {
-  const cluster = new TestCluster(5, undefined, undefined, level);
+function beforeFinish(): TestCluster {
+  const cluster = new TestCluster(5);
   start(cluster, INCREMENTS);
   cluster.runUntilIdle(FINISH);
   return cluster;
@@ -52,16 +52,6 @@ test("a batch on cached rows sends its prepare right behind the previous finish"
   cluster.runUntilIdle();
   expect([result.reply, cluster.direct("get a")]).toEqual(["[2 2]", '"2"']);
   expect(cluster.coordinator.counts).toMatchObject({ rounds: 1, retries: 0 });
-});
-
-test("below the level of the rule, a batch waits for the finish and fetches", () => {
-  const cluster = beforeFinish(firstLevelOf("overlapsBatches") - 1);
-  start(cluster, INCREMENTS);
-  expect(inFlight(cluster)).toEqual(["finish", "finish"]);
-  cluster.runUntilIdle(PREPARE);
-  expect(PREPARE_CODEC.decode(cluster.messages[0]!.request.args[0]!).unfetched).toBeUndefined();
-  cluster.runUntilIdle();
-  expect(cluster.coordinator.counts.rounds).toBe(2);
 });
 
 test("a batch that must lock waits for the previous finish", () => {

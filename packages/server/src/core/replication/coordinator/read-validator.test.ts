@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { LEVEL_5, LEVEL_6 } from "../../base/index.ts";
 import { VALIDATE } from "../../execution/state-machine/index.ts";
 import { TestCluster } from "./testing/cluster.ts";
 
@@ -9,16 +8,10 @@ const commitRecordsOf = (cluster: TestCluster, job: string | string[], reply: st
   return cluster.own.machine.applied.index - before;
 };
 
-test.each([
-  [LEVEL_5, 1],
-  [LEVEL_6, 0],
-])("at level %i a read takes %i commit records", (level, records) => {
-  const cluster = new TestCluster(3, undefined, undefined, level);
-  if (level === LEVEL_5)
-    for (const { group } of cluster.shards)
-      cluster.failures.set(group, (spec) => (spec === VALIDATE ? "ERR" : undefined));
+test("a read takes no commit record", () => {
+  const cluster = new TestCluster(3);
   cluster.direct("sadd a 1");
-  expect(commitRecordsOf(cluster, "sunion a b", '["1"]')).toBe(records);
+  expect(commitRecordsOf(cluster, "sunion a b", '["1"]')).toBe(0);
 });
 
 test("a read-only script is logged once, so that its shard stores it", () => {

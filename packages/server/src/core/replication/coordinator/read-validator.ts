@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId, rulesAt } from "../../base/index.ts";
+import { coverageProbe, type GroupId } from "../../base/index.ts";
 import { type CrossShardBatch, splitByShard } from "../../execution/cross-shard/index.ts";
 import {
   type BatchId,
@@ -47,8 +47,7 @@ export class ReadValidator {
 
   /** Whether the complete batch has left nothing to store or to send. The caller checks that it holds no locks. */
   mayValidate(batch: CrossShardBatch): boolean {
-    const { context, rows, results } = batch;
-    if (!rulesAt(context.level).validatesReadBatches) return false;
+    const { rows, results } = batch;
     if (rows.written.size + rows.values.size > 0 || rows.used.length > VALIDATED_KEYS_MAX) return false;
     return results.every(({ effects, events, isFinal }) => isFinal && effects.length + (events?.length ?? 0) === 0);
   }

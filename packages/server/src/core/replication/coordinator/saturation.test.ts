@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_NEWEST, type NodeId } from "../../base/index.ts";
+import { type NodeId } from "../../base/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import { CoordinatorSaturation, SATURATED_MS } from "./saturation.ts";
 
@@ -12,7 +12,6 @@ function after({ senders, queued, batchMs, batches }: typeof BUSY) {
     env: { monotonicMs: () => clock.nowMs },
     links: { isUp: () => false, send: () => expect.unreachable() },
     map: { current: { nodes: new Map() } as unknown as ClusterMap },
-    upgrade: { levels: { inForce: LEVEL_NEWEST } },
   });
   for (let batch = 0; batch < batches; batch += 1) {
     for (let sender = 1; sender <= senders; sender += 1) saturation.onRequest(`${sender}` as NodeId);

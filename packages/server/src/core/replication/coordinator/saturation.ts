@@ -1,4 +1,4 @@
-import { type Level, type NodeId, rulesAt } from "../../base/index.ts";
+import { type NodeId } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import { MessageTag } from "../messages/index.ts";
@@ -23,7 +23,6 @@ interface SaturationDependencies {
   readonly env: Pick<Env, "monotonicMs">;
   readonly links: Pick<PeerLinks, "isUp" | "send">;
   readonly map: Pick<CurrentMap, "current">;
-  readonly upgrade: { readonly levels: { readonly inForce: Level } };
 }
 
 /**
@@ -76,8 +75,7 @@ export class CoordinatorSaturation {
   }
 
   #report(): void {
-    const { self, links, map, upgrade } = this.#deps;
-    if (!rulesAt(upgrade.levels.inForce).reportsSaturation) return;
+    const { self, links, map } = this.#deps;
     this.onReport();
     for (const node of map.current.nodes.keys())
       if (node !== self && links.isUp(node)) links.send(node, Uint8Array.of(MessageTag.coordinatorSaturated));

@@ -23,11 +23,6 @@ test("a shard gives even microseconds and the coordinator odd ones, also after a
   expect(offsetsOf(cluster.direct(onA), cluster.run(onBoth))).toEqual([1_000, 1_001]);
 });
 
-test("below level 9, TIME has whole milliseconds", () => {
-  const cluster = new TestCluster(2, undefined, undefined, 8);
-  expect(offsetsOf(cluster.direct(onA), cluster.direct(onA), cluster.run(onBoth))).toEqual([0, 0, 0]);
-});
-
 test("a run has one time, and each script of a transaction has its own", () => {
   const cluster = new TestCluster(2);
   const twice = ["eval", "return redis.call('time')[2] - redis.call('time')[2]", "1", "a"];

@@ -1,6 +1,5 @@
 /** Scripts that count subscribers. The simulator's profile `subscriber-counts` covers the nodes that answer. */
 import { expect, test, vi } from "vitest";
-import { LEVEL_8 } from "../../base/index.ts";
 import type { SubscriberQuery } from "../../execution/commands/index.ts";
 import { TestCluster } from "./testing/cluster.ts";
 
@@ -23,14 +22,6 @@ test("a shard escalates a script that uses a count, without effect, and runs one
   for (const job of [PUBLISH, evalOf(NUMSUB), evalOf(NUMSUB, "eval_ro")])
     expect(cluster.direct(job)).toContain("NEEDS COORDINATOR");
   expect(cluster.direct(evalOf("redis.call('publish', 'c', 'm') return redis.call('incr', KEYS[1])"))).toBe("1");
-});
-
-test("below level 9, PUBLISH returns 0 and PUBSUB is refused", () => {
-  const cluster = new TestCluster(1, undefined, undefined, LEVEL_8);
-  cluster.subscribersOf = () => 1;
-  expect([cluster.direct(PUBLISH), cluster.run(PUBLISH)]).toEqual(["0", "0"]);
-  for (const reply of [cluster.direct(evalOf(NUMSUB)), cluster.run(evalOf(NUMSUB, "eval_ro"))])
-    expect(reply).toContain("not allowed from script");
 });
 
 test("each command counts its own kind of subscriptions", () => {

@@ -48,12 +48,6 @@ test("a leader is caught up once it has applied an entry of its own term, and ne
   expect(catchUp.entriesBehind(replica(10, { leads: true }))).toBe(0);
 });
 
-test("any hint suffices from a leader whose version does not report its last index", () => {
-  const catchUp = new CatchUp();
-  catchUp.heard(G, undefined);
-  expect([catchUp.isCaughtUp(replica(1)), catchUp.entriesBehind(replica(1))]).toEqual([true, 0]);
-});
-
 test("a follower that took long to reach its target must also apply what was written meanwhile", () => {
   const catchUp = new CatchUp();
   for (let last = 100; last <= 5_000; last += 100) catchUp.heard(G, index(last));

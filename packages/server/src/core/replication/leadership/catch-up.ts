@@ -1,4 +1,4 @@
-import { type GroupId, type Index, index, NO_REPLICA } from "../../base/index.ts";
+import { type GroupId, type Index, NO_REPLICA } from "../../base/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** A follower that needs more hints than this to reach its target, which is about 5 s, gets a new target. */
@@ -39,8 +39,7 @@ export class CatchUp {
   /**
    * Records a leader's hint. `last` is undefined if the leader's version does not report it, and is then treated as 0.
    */
-  heard(group: GroupId, last: Index | undefined): void {
-    const reported = last ?? index(0);
+  heard(group: GroupId, reported: Index): void {
     const known = this.#reported.get(group);
     if (known === undefined) {
       this.#reported.set(group, { target: reported, hints: 0, latest: reported, previous: reported });

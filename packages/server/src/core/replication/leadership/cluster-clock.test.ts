@@ -34,8 +34,9 @@ class View {
 
   hear(delayMs = 0): void {
     for (const [at, errorMs] of this.errors.entries()) {
-      if (at > 0 && errorMs !== undefined)
-        this.clock.heard(node(at), START_MS + this.nowMs + errorMs - delayMs, this.nowMs);
+      if (at === 0 || errorMs === undefined) continue;
+      const reportedMs = (this.errors[0] ?? 0) - errorMs;
+      this.clock.heard(node(at), START_MS + this.nowMs + errorMs - delayMs, this.nowMs, reportedMs);
     }
     this.clock.tick(this.nowMs);
   }

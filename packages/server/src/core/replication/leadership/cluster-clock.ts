@@ -148,11 +148,11 @@ export class ClusterClock implements Clock {
 
   /**
    * Records a peer's wall clock at the time at which it sent a message that has arrived at the monotonic `nowMs`.
-   * `reportedMs` is the offset that the peer has measured for this host's clock. Older versions do not report it.
+   * `reportedMs` is the offset that the peer has measured for this host's clock.
    */
-  heard(node: NodeId, wallMs: number, nowMs: number, reportedMs?: number): void {
+  heard(node: NodeId, wallMs: number, nowMs: number, reportedMs = 0): void {
     const offsetMs = wallMs - this.#env.wallMs();
-    const isDelayed = reportedMs !== undefined && Math.abs(offsetMs + reportedMs) > ROUND_TRIP_MS_MAX;
+    const isDelayed = Math.abs(offsetMs + reportedMs) > ROUND_TRIP_MS_MAX;
     const baseMs = wallMs - nowMs;
     const last = this.#samples.get(node);
     const isSteady = last !== undefined && Math.abs(baseMs - last.baseMs) <= JITTER_MS_MAX;

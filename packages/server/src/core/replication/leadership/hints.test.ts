@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
-import { ByteReader, groupId, nodeId } from "../../base/index.ts";
+import { ByteReader, groupId, LEVEL_NEWEST, nodeId } from "../../base/index.ts";
+import { NEW_DIRECTORY } from "../cluster/index.ts";
+import type { Hints } from "../messages/index.ts";
 import { decodeHints } from "../messages/index.ts";
 import { LeaderHints, type LeaderHintsDependencies } from "./hints.ts";
 
@@ -10,7 +12,7 @@ test.each([
   ["a voter that has not answered this leader", { matched: 0, next: 800 }, [], 0],
   ["a learner that is being copied", { matched: 0, next: 1 }, [{ peer: 3, from: 301 }], 300],
 ])("the entries that are kept for an absent voter and %s", (_, other, copying, retainedAfter) => {
-  const stateMachine = { keyspace: { keys: 0 } };
+  const stateMachine = { level: LEVEL_NEWEST, keyspace: { keys: 0 } };
   const state = { group: 1, id: 1, term: 1, applied: 900, serves: true, leads: true };
   const replica = { ...state, stateMachine, transfers: { pins: { copying } }, release() {} };
   const sent: unknown[] = [];
@@ -24,7 +26,7 @@ test.each([
     map: { current: { version: 1, nodes: new Map([["follower", {}]]) } },
     replicas: new Map([[1, replica]]),
     clock: { offsetToReport() {} },
-    upgrade: {},
+    upgrade: { levels: { ...NEW_DIRECTORY, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST }, hashSeeds: [1, 2] },
     eligibility: {},
     executionLoad: {},
   };
@@ -38,11 +40,11 @@ test("a peer's lag ends with its first hints that report none, and when its link
   const deps = {
     env: { monotonicMs: () => 0 },
     replicas: new Map(),
-    clock: { forget() {} },
+    clock: { heard() {}, forget() {} },
     quiescence: { heard() {}, forget() {} },
   };
   const hints = new LeaderHints(deps as unknown as LeaderHintsDependencies, () => {});
-  const plain = { mapVersion: 1, isIneligible: false, groups: [], wallMs: undefined };
+  const plain = { mapVersion: 1, isIneligible: false, groups: [], wallMs: 0, voteOnlyGroups: [] } as unknown as Hints;
   for (const end of [() => hints.receive(peer, plain), () => hints.linkDown(peer)]) {
     hints.receive(peer, { ...plain, applyLagsMs: new Map([[group, 3_000]]) });
     expect(hints.applyLagMsOf(peer, group)).toBe(3_000);

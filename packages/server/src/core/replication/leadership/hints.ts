@@ -1,11 +1,9 @@
 import {
   DATABASES,
   type GroupId,
-  LEVEL_1,
   type Level,
   NO_REPLICA,
   type NodeId,
-  rulesAt,
   type Term,
   index as toIndex,
 } from "../../base/index.ts";
@@ -36,10 +34,7 @@ export interface LeaderHint {
   readonly term: Term;
   /** The number of keys in the group when the hint was sent. */
   readonly keys: number;
-  /**
-   * The key counts by database. Set only if this node knows the leader from its hints, and only if that leader
-   * reports them.
-   */
+  /** The key counts by database. Set only if this node knows the leader from its hints. */
   readonly databases?: readonly DatabaseHint[] | undefined;
 }
 
@@ -129,9 +124,9 @@ export class LeaderHints {
     return node === undefined ? undefined : { node, term: replica.term, keys: replica.stateMachine.keyspace.keys };
   }
 
-  /** The highest format level that another node has reported for the group. */
+  /** The highest format level that another node has reported for the group, or 0. */
   reportedLevelOf(group: GroupId): Level {
-    return this.#levels.get(group) ?? LEVEL_1;
+    return this.#levels.get(group) ?? 0;
   }
 
   /** Returns the node that leads the group, if it is known and reachable. */
@@ -182,7 +177,7 @@ export class LeaderHints {
     return this.#voteOnlyGroups.get(node)?.includes(group) === true;
   }
 
-  /** See `Replica.applyLagMs`. It is 0 for a node that has not reported a lag, as older releases never do. */
+  /** See `Replica.applyLagMs`. It is 0 for a node that has not reported a lag. */
   applyLagMsOf(node: NodeId, group: GroupId): number {
     if (node === this.#deps.self) return this.#deps.replicas.get(group)?.applyLagMs ?? 0;
     return this.#applyLagsMs.get(node)?.get(group) ?? 0;
@@ -228,13 +223,13 @@ export class LeaderHints {
 
   /** Updates the state that this node reports in its hints, and the state that it derives from its peers' hints. */
   tick(nowMs: number): void {
-    const { self, env, map, upgrade, eligibility, executionLoad, quiescence } = this.#deps;
+    const { self, env, map, eligibility, executionLoad, quiescence } = this.#deps;
     eligibility.tick(nowMs);
     const wasOverloaded = executionLoad.isOverloaded;
     executionLoad.tick(nowMs);
     if (executionLoad.isOverloaded && !wasOverloaded)
       env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
-    quiescence.tick(map.current, self, rulesAt(upgrade.levels.inForce).quiescesIdleGroups, nowMs);
+    quiescence.tick(map.current, self, nowMs);
   }
 
   /** Sends this node's hints to those of the nodes that are connected. */
@@ -308,16 +303,13 @@ export class LeaderHints {
     else this.#ineligible.delete(from);
     if (hints.isOverloaded === true) this.#overloaded.add(from);
     else this.#overloaded.delete(from);
-    if (hints.voteOnlyGroups === undefined) this.#voteOnlyGroups.delete(from);
-    else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
+    this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
     if (hints.indexStates === undefined) this.#indexStates.delete(from);
     else this.#indexStates.set(from, hints.indexStates);
     if (hints.applyLagsMs === undefined) this.#applyLagsMs.delete(from);
     else this.#applyLagsMs.set(from, hints.applyLagsMs);
     const nowMs = this.#deps.env.monotonicMs();
-    const reportsOffsets = hints.levels !== undefined && rulesAt(hints.levels.newest).reportsClockOffsets;
-    const reportedMs = reportsOffsets ? (hints.clockOffsetMs ?? 0) : undefined;
-    if (hints.wallMs !== undefined) this.#deps.clock.heard(from, hints.wallMs, nowMs, reportedMs);
+    this.#deps.clock.heard(from, hints.wallMs, nowMs, hints.clockOffsetMs);
     this.#deps.quiescence.heard(from, nowMs);
     let mustSend = false;
     for (const hint of hints.groups) {
@@ -329,7 +321,7 @@ export class LeaderHints {
 
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
     const replica = this.#deps.replicas.get(hint.group);
-    if (hint.level !== undefined) this.#levels.set(hint.group, Math.max(hint.level, this.reportedLevelOf(hint.group)));
+    this.#levels.set(hint.group, Math.max(hint.level, this.reportedLevelOf(hint.group)));
     if (replica !== undefined && replica.stopped === undefined) {
       // The first hint may arrive before the replica knows its leader.
       if (hint.term >= replica.term) this.#deps.catchUp.heard(hint.group, hint.last);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, LEVEL_NEWEST, type NodeId, nodeId, TICK_MS } from "../../base/index.ts";
+import { groupId, type NodeId, nodeId, TICK_MS } from "../../base/index.ts";
 import { decodeMessage, encodeReturnNotice, MessageTag } from "../messages/index.ts";
 import { LeaderEligibility } from "./leader-eligibility.ts";
 import { LeaderReturn, type LeaderReturnDependencies } from "./leader-return.ts";
@@ -9,7 +9,6 @@ const [RESTARTED, PEER] = ["1", "2"].map((digit) => nodeId(digit.repeat(40))) as
 
 interface Case {
   readonly shards?: number;
-  readonly level?: number;
   /** How many of the shards lag, from the first one on. */
   readonly lags?: number;
   readonly hasClients?: NodeId;
@@ -18,7 +17,7 @@ interface Case {
 }
 
 /** The peer leads all groups. Returns the times of its transfers, and the time of the last notice. */
-function play({ shards = 3, level = LEVEL_NEWEST, lags = 0, hasClients, isPeerLeaving, losesNoticesFromMs }: Case) {
+function play({ shards = 3, lags = 0, hasClients, isPeerLeaving, losesNoticesFromMs }: Case) {
   const groups = Array.from({ length: shards }, (_, at) => groupId(at + 1));
   const members = [RESTARTED, PEER].map((node, at) => ({ node, replica: at + 1 }));
   if (hasClients === RESTARTED) members.reverse();
@@ -75,7 +74,6 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags = 0, hasClients, isPeerLe
   const leaderReturn = new LeaderReturn({
     ...own,
     links: { isUp: () => true, send },
-    upgrade: { levels: { inForce: level } },
     catchUp: { isCaughtUp: () => true, entriesBehind: ({ group }: { group: number }) => (group <= lags ? 1 : 0) },
   } as unknown as LeaderReturnDependencies);
   for (; nowMs < 70_000; nowMs += TICK_MS) {
@@ -108,10 +106,6 @@ test("300 leaderships return one at a time within half a minute", () => {
 test("the return ends although the leaders stay with their own clients", () => {
   expect(play({ hasClients: PEER })).toEqual({ transfersMs: [], lastNoticeMs: 6_000 });
   expect(play({ hasClients: PEER, shards: 100 })).toEqual({ transfersMs: [], lastNoticeMs: 60_000 });
-});
-
-test("no notice is sent before the upgrade is finished", () => {
-  expect(play({ level: 4 })).toEqual({ transfersMs: [0, 0, 0], lastNoticeMs: -1 });
 });
 
 test("notices keep their wire format", () => {

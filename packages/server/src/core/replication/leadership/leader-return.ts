@@ -1,9 +1,8 @@
-import { type GroupId, META_GROUP, NO_REPLICA, type NodeId, rulesAt } from "../../base/index.ts";
+import { type GroupId, META_GROUP, NO_REPLICA, type NodeId } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { type CurrentMap, clusterSettingsOf, nodeOf, preferredLeader } from "../cluster/index.ts";
 import { encodeReturnNotice, type ReturnNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
-import type { Upgrade } from "../upgrade/index.ts";
 import type { CatchUp } from "./catch-up.ts";
 import type { LeaderHints } from "./hints.ts";
 import type { LeaderEligibility } from "./leader-eligibility.ts";
@@ -29,7 +28,6 @@ export interface LeaderReturnDependencies {
   readonly links: Pick<PeerLinks, "isUp" | "send">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly upgrade: Pick<Upgrade, "levels">;
   readonly hints: Pick<LeaderHints, "isSteady">;
   readonly eligibility: Pick<LeaderEligibility, "isIneligible">;
   readonly catchUp: Pick<CatchUp, "isCaughtUp" | "entriesBehind">;
@@ -96,9 +94,8 @@ export class LeaderReturn {
   }
 
   #notify(node: NodeId): void {
-    const { self, links, upgrade } = this.#deps;
-    if (node !== self && links.isUp(node) && rulesAt(upgrade.levels.inForce).pacesLeaderReturn)
-      links.send(node, encodeReturnNotice(this.noticeFor(node)));
+    const { self, links } = this.#deps;
+    if (node !== self && links.isUp(node)) links.send(node, encodeReturnNotice(this.noticeFor(node)));
   }
 
   #checkTurn({ replica, leader, endMs }: Turn, nowMs: number): void {

@@ -26,10 +26,10 @@ const leader: QuiescenceState = {
 };
 
 /** Ticks until `toMs`, while the given nodes keep sending hints. */
-function run(quiescence: Quiescence, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
+function run(quiescence: Quiescence, fromMs: number, toMs: number, heard = [other, third]): void {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += TICK_MS) {
     for (const node of heard) quiescence.heard(node, nowMs);
-    quiescence.tick(map, self, mayRest, nowMs);
+    quiescence.tick(map, self, nowMs);
   }
 }
 
@@ -46,12 +46,6 @@ test("a leader becomes quiescent once all nodes have sent hints for a while and 
   expect(rests(quiescence, { ...leader, transfers: { running: true } }, 10_000)).toBe(false);
   run(quiescence, 10_000, 12_000, [other]);
   expect(rests(quiescence, leader, 12_000)).toBe(false);
-});
-
-test("a leader is never quiescent among nodes that do not support quiescence", () => {
-  const quiescence = new Quiescence();
-  run(quiescence, 0, 60_000, [other, third], false);
-  expect(rests(quiescence, leader, 60_000)).toBe(false);
 });
 
 test("a follower is quiescent while its leader sends hints, and before the leader is", () => {

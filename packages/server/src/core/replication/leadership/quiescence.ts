@@ -47,11 +47,11 @@ export class Quiescence {
   }
 
   /** Call every tick. `isSupported` is true if all nodes run a version that supports quiescence. */
-  tick(map: ClusterMap, self: NodeId, isSupported: boolean, nowMs: number): void {
+  tick(map: ClusterMap, self: NodeId, nowMs: number): void {
     if (map !== this.#map) this.#indexMembers(map, self);
     this.heard(self, nowMs);
     for (const [node, heardMs] of this.#heardMs) {
-      if (!isSupported || nowMs - heardMs > HINT_TIMEOUT_MS) this.#sinceMs.delete(node);
+      if (nowMs - heardMs > HINT_TIMEOUT_MS) this.#sinceMs.delete(node);
       else if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, nowMs);
     }
   }

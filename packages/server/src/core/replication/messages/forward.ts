@@ -136,7 +136,6 @@ export function encodeForward(forward: Forward): Uint8Array {
   else encodeSequence(out, sessionHeader);
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
-  // Older versions do not read this far.
   let flags = forward.traced === true ? FORWARD_TRACED : 0;
   if (pipelineId !== NO_PIPELINE) flags |= FORWARD_HAS_PIPELINE_ID;
   if (confirmation !== undefined) flags |= FORWARD_CONFIRMED;

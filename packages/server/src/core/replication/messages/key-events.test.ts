@@ -35,7 +35,7 @@ test("messages with keyspace events match their golden bytes, and round-trip", a
 
 test("they share the lane of the leaders' reports on messages, which must not overtake them", () => {
   for (const message of MESSAGES.slice(0, -2))
-    expect(laneOf(encodeKeyEventMessage(message))).toBe(MessageTag.published);
+    expect(laneOf(encodeKeyEventMessage(message))).toBe(MessageTag.nodePublished);
 });
 
 test("no message overtakes a notice of the setting", () => {

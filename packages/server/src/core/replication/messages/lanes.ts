@@ -35,8 +35,6 @@ export function laneOf(message: Uint8Array): number {
       const decoded = decodeMessage(message);
       return decoded.tag === tag ? laneOf(decoded.message) : URGENT_LANE;
     }
-    case MessageTag.published:
-    case MessageTag.countedPublished:
     case MessageTag.nodePublished:
     case MessageTag.shardPublished:
     case MessageTag.shardPositions:
@@ -44,7 +42,7 @@ export function laneOf(message: Uint8Array): number {
     case MessageTag.keyEvents:
     case MessageTag.shardEvents:
     case MessageTag.readEvents:
-      return MessageTag.published;
+      return MessageTag.nodePublished;
     // A status names the last message of changes, so it must not overtake that.
     case MessageTag.feedStatus:
     case MessageTag.changes:

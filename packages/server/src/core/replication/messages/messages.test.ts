@@ -1,33 +1,18 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import {
-  ByteReader,
-  CHANNEL_BYTES_MAX,
-  groupId,
-  index,
-  nodeId,
-  replicaId,
-  ShortInput,
-  slot,
-  term,
-  utf8Bytes,
-} from "../../base/index.ts";
+import { ByteReader, groupId, index, nodeId, replicaId, slot, term, utf8Bytes } from "../../base/index.ts";
 import { type Reply, ScriptCalls, scriptCallsOf } from "../../execution/commands/index.ts";
 import {
   decodeForward,
   decodeForwardReply,
   decodeHints,
-  decodeMessage,
   encodeForward,
   encodeForwardReply,
   encodeHints,
-  encodePublished,
   type Forward,
   type ForwardReply,
   type Hints,
-  type Published,
 } from "./index.ts";
-import { MessageTag } from "./tags.ts";
 
 /** Decodes a message as a link would, and then reuses the buffer. */
 function received<T>(message: Uint8Array, decode: (input: ByteReader) => T): T {
@@ -101,26 +86,25 @@ test("a forwarded read identifies its client in 32 bits", () => {
 
 const asHex = (bytes: Uint8Array): string => `${Buffer.from(bytes).toString("hex")}\n`;
 
-test("hints match their golden bytes, and hints without a clock or last index are decoded", async () => {
+test("hints match their golden bytes, and end after the last optional field that is set", async () => {
   const group = { group: groupId(3), term: term(7), leader: replicaId(2), minMatchIndex: index(99), keys: 12 };
-  const groups = [{ ...group, last: undefined }];
-  const hints: Hints = { mapVersion: 5, isIneligible: true, groups, wallMs: 1_790_000_000_123 };
-  await expect(asHex(encodeHints(hints))).toMatchFileSnapshot("golden/hints.hex");
-  expect(received(encodeHints(hints), decodeHints)).toEqual(hints);
-  const two = [index(101), index(2 ** 40)].map((last) => ({ ...group, last }));
-  const whole: Hints = { ...hints, groups: two };
-  await expect(asHex(encodeHints(whole))).toMatchFileSnapshot("golden/hints-with-last.hex");
-  expect(received(encodeHints(whole), decodeHints)).toEqual(whole);
-  const levels = { newest: 2, directoryLevel: 2, minPeerLevel: 1, inForce: 1, deadNodes: [nodeId("ab".repeat(20))] };
-  const leveled: Hints = { ...whole, voteOnlyGroups: [], levels };
-  await expect(asHex(encodeHints(leveled))).toMatchFileSnapshot("golden/hints-with-levels.hex");
-  expect(received(encodeHints(leveled), decodeHints)).toEqual(leveled);
   const databases = [{ database: 3, keys: 5, expiring: 2 }];
-  const counted: Hints = { ...leveled, groups: two.map((hint, at) => ({ ...hint, databases: databases.slice(at) })) };
-  await expect(asHex(encodeHints(counted))).toMatchFileSnapshot("golden/hints-with-databases.hex");
-  expect(received(encodeHints(counted), decodeHints)).toEqual(counted);
-  expect(encodeHints(counted).subarray(0, encodeHints(leveled).length)).toEqual(encodeHints(leveled));
-  const seeded: Hints = { ...leveled, groups: [], hashSeeds: [1, 2] };
+  const seeded: Hints = {
+    mapVersion: 5,
+    isIneligible: true,
+    groups: [index(101), index(2 ** 40)].map((last, at) => ({
+      ...group,
+      last,
+      databases: databases.slice(at),
+      level: 9,
+    })),
+    wallMs: 1_790_000_000_123,
+    voteOnlyGroups: [],
+    levels: { newest: 10, directoryLevel: 9, minPeerLevel: 9, inForce: 9, deadNodes: [nodeId("ab".repeat(20))] },
+    hashSeeds: [1, 2],
+  };
+  await expect(asHex(encodeHints(seeded))).toMatchFileSnapshot("golden/hints.hex");
+  expect(received(encodeHints(seeded), decodeHints)).toEqual(seeded);
   const behind: Hints = { ...seeded, clockOffsetMs: -0x1234 };
   expect([...encodeHints(behind)]).toEqual([...encodeHints(seeded), 0, 1, 0x34, 0x12, 0, 0, 0, 0, 0, 0]);
   expect(received(encodeHints(behind), decodeHints)).toEqual(behind);
@@ -129,7 +113,7 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   expect([...encodeHints(indexed)]).toEqual([...encodeHints(behind), 1, 0, 0, 0, 3, 0, 0, 0, 1]);
   expect(received(encodeHints(indexed), decodeHints)).toEqual(indexed);
   expect(received(encodeHints({ ...seeded, indexStates }), decodeHints)).toEqual({ ...indexed, clockOffsetMs: 0 });
-  // A laggard is among the vote-only groups for older versions, which do not read the last field.
+  // A laggard is among the vote-only groups too.
   const lagging = { ...indexed, voteOnlyGroups: [groupId(4)], applyLagsMs: new Map([[groupId(5), 258]]) };
   const asVoteOnly = encodeHints({ ...indexed, voteOnlyGroups: [groupId(4), groupId(5)] });
   expect([...encodeHints(lagging)]).toEqual([...asVoteOnly, 1, 0, 0, 0, 5, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0]);
@@ -140,11 +124,6 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   const listed = [...encodeHints(lagging), 1, 0, 0, 0, 6, 0, 0, 0, 40, 0, 0, 0, ...Buffer.from("ab".repeat(20))];
   expect([...encodeHints({ ...lagging, listers })]).toEqual(listed);
   expect(received(encodeHints({ ...seeded, listers }), decodeHints)).toMatchObject({ listers });
-  // An older version reads the fields that it knows and ignores the rest.
-  const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
-  expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);
-  const silent: Hints = { ...hints, wallMs: undefined };
-  expect(received(encodeHints(silent), decodeHints)).toEqual(silent);
 });
 
 test("tracing only appends bytes to a forwarded command and its reply", async () => {
@@ -163,54 +142,7 @@ test("tracing only appends bytes to a forwarded command and its reply", async ()
   });
 });
 
-test("a Pub/Sub message matches its golden bytes", async () => {
-  const published: Published = { sharded: true, channel: utf8Bytes("news"), message: utf8Bytes("hello") };
-  await expect(asHex(encodePublished(published))).toMatchFileSnapshot("golden/published.hex");
-});
-
-test("a Pub/Sub message round-trips", () => {
-  const bytes = fc.uint8Array({ maxLength: 40 });
-  const published = fc.record({ sharded: fc.boolean(), channel: bytes, message: bytes });
-  fc.assert(
-    fc.property(published, (sent) => {
-      expect(decodeMessage(encodePublished(sent))).toEqual({ tag: MessageTag.published, published: sent });
-    }),
-  );
-});
-
-test("arbitrary bytes decode to a Pub/Sub message within the limits or are rejected", () => {
-  const long = new Uint8Array(CHANNEL_BYTES_MAX + 1);
-  const tooLong = encodePublished({ sharded: false, channel: long, message: new Uint8Array(0) });
-  expect(() => decodeMessage(tooLong)).toThrow(RangeError);
-  let read = 0;
-  const body = fc.oneof(
-    fc.uint8Array({ maxLength: 64 }),
-    fc.tuple(fc.constantFrom(0, 1, 2), fc.nat(40), fc.uint8Array({ maxLength: 64 })).map(([keyspace, length, rest]) => {
-      const bytes = new Uint8Array(5 + rest.length);
-      bytes[0] = keyspace;
-      bytes[1] = length;
-      bytes.set(rest, 5);
-      return bytes;
-    }),
-  );
-  fc.assert(
-    fc.property(body, (bytes) => {
-      const message = new Uint8Array([MessageTag.published, ...bytes]);
-      try {
-        const decoded = decodeMessage(message);
-        if (decoded.tag !== MessageTag.published) throw new Error("another message");
-        expect(encodePublished(decoded.published)).toEqual(message);
-        read += 1;
-      } catch (error) {
-        if (!(error instanceof RangeError || error instanceof ShortInput)) throw error;
-      }
-    }),
-    { numRuns: 2_000 },
-  );
-  expect(read).toBeGreaterThan(100);
-});
-
-test("a forwarded write carries its pipeline id after the fields that older versions read", () => {
+test("a forwarded write carries its pipeline id in an optional field", () => {
   const sessionHeader = { session: 9, sequence: 2, ackedBelow: 1, isFromClient: false };
   const plain: Forward = { id: 1, group: groupId(2), opcode: 2, slot: slot(3), sessionHeader, args: [utf8Bytes("k")] };
   for (const traced of [undefined, true]) {
@@ -221,7 +153,7 @@ test("a forwarded write carries its pipeline id after the fields that older vers
   }
 });
 
-test("a forwarded read carries its sender's term after the fields that older versions read", () => {
+test("a forwarded read carries its sender's term in an optional field", () => {
   const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), sessionHeader: undefined, args: [] };
   const confirmed = { ...plain, confirmation: { replica: replicaId(5), term: term(6) } };
   expect(received(encodeForward(confirmed), decodeForward)).toEqual(confirmed);

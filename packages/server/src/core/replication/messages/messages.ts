@@ -1,7 +1,6 @@
 import {
   ByteReader,
   ByteWriter,
-  CHANNEL_BYTES_MAX,
   DATABASES,
   type GroupId,
   groupId,
@@ -10,7 +9,6 @@ import {
   type Level,
   type NodeId,
   nodeId,
-  PUBLISHED_BYTES_MAX,
   type ReplicaId,
   replicaId,
   smallBytes,
@@ -68,12 +66,12 @@ export interface GroupHint {
   /** The highest index that all members of the group have, apart from those that wait for a snapshot. */
   readonly minMatchIndex: Index;
   readonly keys: number;
-  /** The leader's last log index. Undefined if the sender's version does not report it. */
-  readonly last: Index | undefined;
-  /** The databases that have keys. Undefined if the sender's version does not report them. */
-  readonly databases?: readonly DatabaseHint[];
-  /** The group's format level. Undefined if the sender's version does not report it. */
-  readonly level?: Level;
+  /** The leader's last log index. */
+  readonly last: Index;
+  /** The databases that have keys. */
+  readonly databases: readonly DatabaseHint[];
+  /** The group's format level. */
+  readonly level: Level;
 }
 
 export interface Hints {
@@ -81,23 +79,22 @@ export interface Hints {
   /** True if the sender should not be given leadership, for example because it is shutting down. */
   readonly isIneligible: boolean;
   readonly groups: readonly GroupHint[];
-  /** The sender's clock at the time of sending. Undefined if the sender's version does not report it. */
-  readonly wallMs: number | undefined;
+  /** The sender's clock at the time of sending. */
+  readonly wallMs: number;
   /** Groups whose replica on the sender only votes and never leads, because its rows are corrupt. */
-  readonly voteOnlyGroups?: readonly GroupId[];
-  /** Undefined if the sender predates format levels. */
-  readonly levels?: NodeLevels | undefined;
-  /** See `Upgrade.hashSeeds`. Undefined if the sender predates format level 3. */
-  readonly hashSeeds?: readonly [number, number];
-  /** True if the sender has no capacity to lead more shards (see `ExecutionLoad`). It is sent only with `hashSeeds`. */
+  readonly voteOnlyGroups: readonly GroupId[];
+  readonly levels: NodeLevels;
+  /** See `Upgrade.hashSeeds`. */
+  readonly hashSeeds: readonly [number, number];
+  /** True if the sender has no capacity to lead more shards (see `ExecutionLoad`). */
   readonly isOverloaded?: boolean;
-  /** The recipient's clock minus the sender's, as measured by the sender. It is sent only with `hashSeeds`. */
+  /** The recipient's clock minus the sender's, as measured by the sender. */
   readonly clockOffsetMs?: number;
-  /** The state of each of the sender's replicas that has indexes. It is sent only with `hashSeeds`. */
+  /** The state of each of the sender's replicas that has indexes. */
   readonly indexStates?: ReadonlyMap<GroupId, IndexState>;
-  /** The estimated lag in applying of each of the sender's replicas that lags. It is sent only with `hashSeeds`. */
+  /** The estimated lag in applying of each of the sender's replicas that lags. */
   readonly applyLagsMs?: ReadonlyMap<GroupId, number>;
-  /** The listers of those of the sender's shards that it does not list itself. It is sent only with `hashSeeds`. */
+  /** The listers of those of the sender's shards that it does not list itself. */
   readonly listers?: ReadonlyMap<GroupId, NodeId>;
 }
 
@@ -143,8 +140,6 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.coordinatorSaturated }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
-  | { readonly tag: typeof MessageTag.published; readonly published: Published }
-  | { readonly tag: typeof MessageTag.countedPublished; readonly id: number; readonly published: Published }
   | { readonly tag: typeof MessageTag.busy; readonly notice: BusyNotice }
   | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage }
   | { readonly tag: typeof MessageTag.part; readonly part: MessagePart };
@@ -204,10 +199,6 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag };
     case MessageTag.map:
       return { tag, map: decodeMap(input.take(input.remaining), "a peer's message") };
-    case MessageTag.countedPublished:
-      return { tag, id: input.u64(), published: decodePublished(input) };
-    case MessageTag.published:
-      return { tag, published: decodePublished(input) };
     case MessageTag.members:
       return { tag, members: decodeMembers(input.take(input.remaining)) };
     case MessageTag.busy:
@@ -265,21 +256,16 @@ export function encodeHints(hints: Hints): Uint8Array {
     out.u64(hint.minMatchIndex);
     out.u64(hint.keys);
   }
-  if (hints.wallMs === undefined) return out.view();
   out.u64(Math.max(0, Math.floor(hints.wallMs)));
-  // These fields follow those that older versions read, so older versions ignore them.
-  for (const { last } of hints.groups) if (last !== undefined) out.u64(last);
+  for (const { last } of hints.groups) out.u64(last);
   const { levels, listers, applyLagsMs = listers && new Map<GroupId, number>() } = hints;
-  // Older releases know no lag. They give no leadership to a vote-only replica, so a laggard is listed as one too.
-  const voteOnlyGroups = [...(hints.voteOnlyGroups ?? []), ...(applyLagsMs?.keys() ?? [])];
-  if (voteOnlyGroups.length === 0 && levels === undefined) return out.view();
+  // The format lists a laggard among the vote-only replicas too.
+  const voteOnlyGroups = [...hints.voteOnlyGroups, ...(applyLagsMs?.keys() ?? [])];
   out.u32(voteOnlyGroups.length);
   for (const group of voteOnlyGroups) out.u32(group);
-  if (levels === undefined) return out.view();
   encodeLevels(out, levels);
-  for (const { databases } of hints.groups) if (databases !== undefined) encodeDatabaseHints(out, databases);
-  for (const { level } of hints.groups) if (level !== undefined) out.u16(level);
-  if (hints.hashSeeds === undefined) return out.view();
+  for (const { databases } of hints.groups) encodeDatabaseHints(out, databases);
+  for (const { level } of hints.groups) out.u16(level);
   out.u16(levels.createdLevel ?? 0);
   for (const seed of hints.hashSeeds) out.u32(seed);
   const { isOverloaded = false, indexStates = applyLagsMs && new Map() } = hints;
@@ -387,19 +373,19 @@ export function decodeHints(input: ByteReader): Hints {
       leader: replicaId(input.u64()),
       minMatchIndex: toIndex(input.u64()),
       keys: input.u64(),
-      last: undefined,
+      last: toIndex(0),
+      databases: [],
+      level: 0,
     });
   }
-  const wallMs = input.remaining === 0 ? undefined : input.u64();
-  if (input.remaining > 0) for (const hint of groups) hint.last = toIndex(input.u64());
-  if (input.remaining === 0) return { mapVersion, isIneligible, groups, wallMs };
+  const wallMs = input.u64();
+  for (const hint of groups) hint.last = toIndex(input.u64());
   const voteOnlyGroups: GroupId[] = [];
   for (let left = input.u32(); left > 0; left -= 1) voteOnlyGroups.push(groupId(input.u32()));
-  const levels = input.remaining === 0 ? undefined : decodeLevels(input);
-  if (input.remaining > 0) for (const hint of groups) hint.databases = decodeDatabaseHints(input);
-  if (input.remaining > 0) for (const hint of groups) hint.level = input.u16();
-  const hints = { mapVersion, isIneligible, groups, wallMs, voteOnlyGroups, ...(levels && { levels }) };
-  if (levels === undefined || input.remaining === 0) return hints;
+  const levels = decodeLevels(input);
+  for (const hint of groups) hint.databases = decodeDatabaseHints(input);
+  for (const hint of groups) hint.level = input.u16();
+  const hints = { mapVersion, isIneligible, groups, wallMs, voteOnlyGroups };
   const createdLevel = input.u16();
   const hashSeeds = [input.u32(), input.u32()] as const;
   const load = input.remaining > 0 && input.u8() === 1 ? { isOverloaded: true } : {};
@@ -449,27 +435,4 @@ function decodeMembers(bytes: Uint8Array): MembersMessage {
     (step === undefined || (step.mark !== undefined && (step.kind === "transfer" || step.change !== undefined)));
   if (!isValid) throw new RangeError("an invalid membership message");
   return { ...(reports && { reports }), ...(step && { step }), ...(damaged && { damaged }) };
-}
-
-/** With an `id`, the receiver replies with the number of deliveries. */
-export function encodePublished({ sharded, channel, message }: Published, id?: number): Uint8Array {
-  const out = new ByteWriter(14 + channel.length + message.length);
-  out.u8(id === undefined ? MessageTag.published : MessageTag.countedPublished);
-  if (id !== undefined) out.u64(id);
-  out.u8(sharded ? 1 : 0);
-  out.block(channel);
-  out.bytes(message);
-  return out.view();
-}
-
-/** Returns views of the input. */
-function decodePublished(input: ByteReader): Published {
-  const space = input.u8();
-  if (space > 1) throw new RangeError(`a Pub/Sub message for an unknown channel kind ${space}`);
-  const channel = input.block();
-  const message = input.take(input.remaining);
-  if (channel.length > CHANNEL_BYTES_MAX || message.length > PUBLISHED_BYTES_MAX) {
-    throw new RangeError(`a Pub/Sub message of ${message.length} bytes for a channel name of ${channel.length} bytes`);
-  }
-  return { sharded: space === 1, channel, message };
 }

@@ -21,7 +21,7 @@ test("numbered messages match their golden bytes, and round-trip", async () => {
 });
 
 test("a position never overtakes the messages that it counts", () => {
-  for (const message of MESSAGES.slice(0, -1)) expect(laneOf(encodeNumbered(message))).toBe(MessageTag.published);
+  for (const message of MESSAGES.slice(0, -1)) expect(laneOf(encodeNumbered(message))).toBe(MessageTag.nodePublished);
 });
 
 test("a channel name beyond the limit is rejected", () => {

@@ -1,6 +1,6 @@
 /**
  * The kinds of messages between nodes (docs/formats/messages.md). The values are part of the wire format: never reuse
- * one.
+ * one, including the retired 8 and 96.
  */
 export const MessageTag = {
   raft: 1,
@@ -10,7 +10,6 @@ export const MessageTag = {
   hints: 5,
   mapRequest: 6,
   map: 7,
-  published: 8,
   members: 9,
   part: 10,
   replyPull: 40,
@@ -24,7 +23,6 @@ export const MessageTag = {
   query: 90,
   queryReply: 91,
   clientQuery: 95,
-  countedPublished: 96,
   clientReply: 97,
   nodePublished: 100,
   shardPublished: 101,

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { LEVEL_6, LEVEL_7 } from "../../base/index.ts";
 import { SNAPSHOT_LOST, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
 import type { Keyspace, PinnedRows } from "../../storage/store/index.ts";
 import {
@@ -10,7 +9,7 @@ import {
 } from "./cluster-snapshot-pins.ts";
 
 /** A replica whose store ends its flushes only when the test says so. */
-function newReplica(level = LEVEL_7) {
+function newReplica() {
   const state = {
     nowMs: 0,
     open: 0,
@@ -25,7 +24,7 @@ function newReplica(level = LEVEL_7) {
   };
   const env = { monotonicMs: () => state.nowMs, log() {} };
   const pins = new ClusterSnapshotPins({ env, store, isDiskNearlyFull: () => state.isDiskFull }, {} as Keyspace);
-  const stateMachine = { level, keyspace: { database: (number: number) => ({ number }) } } as StateMachine;
+  const stateMachine = { keyspace: { database: (number: number) => ({ number }) } } as StateMachine;
   return {
     state,
     follow: (action: keyof typeof SnapshotAction, counter: number) =>
@@ -106,13 +105,10 @@ test("a nearly full disk ends the pins under which much was written", () => {
   expect([1, 2].flatMap((counter) => replica.read(counter))).toEqual([SNAPSHOT_LOST, "rows"]);
 });
 
-test.each([
-  [LEVEL_6, false],
-  [LEVEL_7, true],
-])("at level %i, a read may end among tombstones: %s", (level, mayYield) => {
-  const replica = newReplica(level);
+test("a read may end among tombstones", () => {
+  const replica = newReplica();
   replica.follow("take", 1);
   replica.flush();
   replica.read(1);
-  expect(replica.state.mayYield).toBe(mayYield);
+  expect(replica.state.mayYield).toBe(true);
 });

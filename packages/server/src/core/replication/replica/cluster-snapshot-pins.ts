@@ -1,4 +1,4 @@
-import { coverageProbe, DATABASES, rulesAt } from "../../base/index.ts";
+import { coverageProbe, DATABASES } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
 import {
@@ -37,7 +37,6 @@ interface PinServices {
 interface Pin {
   /** The physical number of each of the clients' databases. */
   readonly databases: readonly number[];
-  readonly mayYield: boolean;
   /** Undefined until the flush has ended. */
   rows: PinnedRows | undefined;
   /** The reads that wait for the flush. */
@@ -73,14 +72,13 @@ export class ClusterSnapshotPins {
     else if (this.#renew(name) === undefined && action === SnapshotAction.take) this.#take(name, stateMachine);
   }
 
-  #take(name: string, { keyspace, level }: StateMachine): void {
+  #take(name: string, { keyspace }: StateMachine): void {
     const [oldest] = this.#pins.keys();
     if (oldest !== undefined && this.#pins.size >= PINNED_SNAPSHOTS_MAX)
       this.#drop(oldest, "too many snapshots are open");
     const databases = Array.from({ length: DATABASES }, (_, database) => keyspace.database(database).number);
     const pin: Pin = {
       databases,
-      mayYield: rulesAt(level).yieldsSnapshotReads,
       rows: undefined,
       waiting: [],
       untilMs: 0,
@@ -140,7 +138,7 @@ export class ClusterSnapshotPins {
         read.slots,
         read.after,
         (rows) => done(rows ? bulk(SNAPSHOT_ROWS_CODEC.encode(rows)) : LOST),
-        pin.mayYield,
+        true,
       );
   }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CONNECTION_OUTPUT_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes } from "../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, latin1Bytes, ROW_VALUE_BYTES_MAX } from "../../base/index.ts";
 import { ADMISSION_LIMITS, ROW_WORK_BYTES } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
@@ -18,7 +18,7 @@ import type { PendingRequest, Request } from "./types.ts";
 class World extends ServingWorld {
   constructor(...large: readonly string[]) {
     super();
-    for (const key of large) this.write(`setrange ${key} ${LEVEL_2_VALUE_BYTES_MAX - 1} a`);
+    for (const key of large) this.write(`setrange ${key} ${ROW_VALUE_BYTES_MAX - 1} a`);
     this.write("set small v");
   }
 
@@ -57,7 +57,7 @@ test("a cheap read overtakes the reads of other clients, but not those of its ow
 test("a read is charged for the bytes that it accesses, so a short range of a large value is cheap", () => {
   const world = new World("a");
   world.serve(...world.of(1, ["strlen a", "bitcount small", "bitcount nothing"]));
-  expect(world.answered).toEqual([`a=${LEVEL_2_VALUE_BYTES_MAX}`, "small=5", "nothing=0"]);
+  expect(world.answered).toEqual([`a=${ROW_VALUE_BYTES_MAX}`, "small=5", "nothing=0"]);
 });
 
 test("a read of many rows is expensive even without values", () => {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { firstLevelOf, index, LEVEL_3, latin1Bytes, REQUEST_MS_MAX, type Term, term } from "../../base/index.ts";
+import { firstLevelOf, index, LEVEL_NEWEST, latin1Bytes, REQUEST_MS_MAX, type Term, term } from "../../base/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import {
   CommandSplitter,
@@ -27,7 +27,7 @@ class Leader {
   readonly proposals = new Proposals(() => 0, undefined, undefined, LIMITS);
   readonly replies: Reply[] = [];
   term: Term = BOOTSTRAP.term;
-  level: number = LEVEL_3;
+  level: number = LEVEL_NEWEST;
   memoryShare: number = WHOLE_SHARE;
   readonly #clocks = { monotonicMs: () => 0, timeMs: () => 1_000 };
 

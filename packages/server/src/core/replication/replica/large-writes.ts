@@ -2,19 +2,12 @@ import {
   ASSEMBLED_BYTES_MAX,
   coverageProbe,
   ENTRY_COST_MAX,
-  firstLevelOf,
   type LargeRequestLimits,
   LargeWriteTurns,
   type Term,
 } from "../../base/index.ts";
 import { type ErrorReply, err, noEffectError } from "../../execution/commands/index.ts";
-import {
-  assembledBytesOf,
-  CommandSplitter,
-  EntryEncoder,
-  Opcode,
-  sessionHeaderAt,
-} from "../../execution/state-machine/index.ts";
+import { assembledBytesOf, CommandSplitter, EntryEncoder, Opcode } from "../../execution/state-machine/index.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import { Proposal, rejectUnproposed } from "./proposal-builder.ts";
 import type { PendingRequest } from "./types.ts";
@@ -108,7 +101,7 @@ export class LargeWrites {
     encoder.add(
       Opcode.runStaged,
       request.slot,
-      sessionHeaderAt(firstLevelOf("hasLargeRequests"), request.sessionHeader),
+      request.sessionHeader,
       [splitter.id],
       request.pipelineId,
       false,

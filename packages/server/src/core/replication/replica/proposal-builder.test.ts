@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ENTRY_COST_MAX, LEVEL_2_VALUE_BYTES_MAX, latin1Bytes, slot } from "../../base/index.ts";
+import { ENTRY_COST_MAX, latin1Bytes, slot } from "../../base/index.ts";
 import { type CommandSpec, commandByName } from "../../execution/commands/index.ts";
 import { ENTRY_BYTES_TARGET, ProposalBuilder } from "./proposal-builder.ts";
 
@@ -14,8 +14,6 @@ function add(builder: ProposalBuilder, line: string): void {
       monotonicMs: () => 1,
       timeMs: () => 1,
     },
-    // From level 3 on, a write at a large offset creates no large value.
-    2,
     false,
     false,
     0,
@@ -38,18 +36,12 @@ test("a backlog of small commands is split into entries that fit into the WAL's 
   for (const { data } of proposals) expect(data.length).toBeLessThan(recordBytesMax);
 });
 
-test("an entry's size includes the large values that its short commands create, because it is applied at once", () => {
-  const offsets = ["setrange k 8000000 x", "setbit k 64000000 1", "bitfield k set u8 64000000 1"];
-  for (const line of offsets) {
+test("an entry's size includes the values that its short commands create", () => {
+  for (const line of ["setrange k 10000 x", "setbit k 80000 1", "bitfield k set u8 80000 1"]) {
     const builder = new ProposalBuilder(() => 0);
-    for (let n = 0; n < 3; n += 1) add(builder, line);
-    add(builder, "setrange k 8000000 ");
-    expect(builder.bytes, line).toBeGreaterThan(3 * 8_000_000);
-    const proposals = builder.take(1);
-    expect(
-      proposals.map(({ requests }) => requests.length),
-      line,
-    ).toEqual([1, 1, 1, 1]);
+    for (let n = 0; n < 30; n += 1) add(builder, line);
+    expect(builder.bytes, line).toBeGreaterThan(30 * 10_000);
+    expect(builder.take(1), line).toHaveLength(2);
     expect(builder.bytes, line).toBeLessThan(100);
   }
 });
@@ -73,10 +65,10 @@ test("an entry is closed before its estimated cost exceeds the limit", () => {
 
 test("taking entries one by one frees their capacity", () => {
   const builder = new ProposalBuilder(() => 0);
-  for (let n = 0; n < 4; n += 1) add(builder, `setrange k ${ENTRY_BYTES_TARGET / 2} x`);
+  for (let n = 0; n < 4; n += 1) add(builder, `set k ${"x".repeat(ENTRY_BYTES_TARGET / 2)}`);
   expect(builder.bytes).toBeGreaterThan(2 * ENTRY_BYTES_TARGET);
   expect(builder.takeFirst(1).requests).toHaveLength(2);
-  expect(builder.bytes).toBeLessThan(LEVEL_2_VALUE_BYTES_MAX);
+  expect(builder.bytes).toBeLessThan(2 * ENTRY_BYTES_TARGET);
   expect(builder.takeFirst(1).requests).toHaveLength(2);
   expect(builder.empty).toBe(true);
   expect(builder.bytes).toBeLessThan(100);

@@ -1,13 +1,7 @@
-import { ENTRY_COST_MAX, type Index, KIB, type Level, rulesAt, type Term } from "../../base/index.ts";
+import { ENTRY_COST_MAX, type Index, KIB, type Term } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
 import { growthOf, type Reply } from "../../execution/commands/index.ts";
-import {
-  EntryDecoder,
-  EntryEncoder,
-  type ReplySink,
-  sessionHeaderAt,
-  type WriterId,
-} from "../../execution/state-machine/index.ts";
+import { EntryDecoder, EntryEncoder, type ReplySink, type WriterId } from "../../execution/state-machine/index.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import type { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, ReplyGate, Request } from "./types.ts";
@@ -152,7 +146,7 @@ export class Proposal implements ReplySink {
 export type Clocks = Pick<Env, "monotonicMs"> & Pick<Clock, "timeMs">;
 
 /** Estimates the cost of applying a command (see `estimatedCostOf`). It is called once, when the command arrives. */
-export type CostEstimator = (request: Request, args: readonly Uint8Array[], level: Level) => number;
+export type CostEstimator = (request: Request, args: readonly Uint8Array[]) => number;
 
 /**
  * Group commit: encodes all writes that arrive between two event-loop iterations into one entry. A further entry begins
@@ -210,30 +204,28 @@ export class ProposalBuilder {
     request: Request,
     args: readonly Uint8Array[],
     clocks: Clocks,
-    level: Level,
     isDiskFull: boolean,
     isOverCeiling: boolean,
     memoryShare: number,
   ): void {
-    const cost = this.#estimateCost(request, args, level);
+    const cost = this.#estimateCost(request, args);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(clocks.timeMs());
     this.#cost += cost;
-    // `pipelineId` identifies the client's connection. Once a shard has escalated a write, it escalates the later
+    // The `pipelineId` identifies the client's connection. Once a shard has escalated a write, it escalates the later
     // writes with the same id too, so that they stay in order.
-    const pipelineId = rulesAt(level).hasCoordinator ? request.pipelineId : undefined;
     this.#encoder.add(
       request.spec.opcode,
       request.slot,
-      sessionHeaderAt(level, request.sessionHeader),
+      request.sessionHeader,
       args,
-      pipelineId,
-      isDiskFull && rulesAt(level).runsScriptsOnFullDisk,
-      isOverCeiling && rulesAt(level).limitsDataSize,
+      request.pipelineId,
+      isDiskFull,
+      isOverCeiling,
       memoryShare,
     );
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
-    this.#growth += growthOf(request.spec, args, level);
+    this.#growth += growthOf(request.spec, args);
     if (this.#encoder.bytes + this.#growth >= this.#bytesTarget || this.#requests.length >= ENTRY_COMMANDS_MAX) {
       this.#finishProposal(clocks.timeMs());
     }

@@ -7,17 +7,24 @@ import {
   LARGE_REQUEST_LIMITS,
   type LargeRequestLimits,
   type Level,
+  ROW_VALUE_BYTES_MAX,
   rulesAt,
+  type Slot,
   type Term,
 } from "../../base/index.ts";
-import { type ErrorReply, estimatedCostOf, INDETERMINATE, noEffectError } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  estimatedCostOf,
+  INDETERMINATE,
+  NUMBER_BYTES_MAX,
+  noEffectError,
+} from "../../execution/commands/index.ts";
 import { WHOLE_SHARE } from "../../execution/state-machine/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { LargeWrites } from "./large-writes.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import { type Clocks, type Proposal, ProposalBuilder } from "./proposal-builder.ts";
 import type { PendingRequest, Request } from "./types.ts";
-import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.ts";
 
 const TIMED_OUT_WITHOUT_EFFECT: ErrorReply = noEffectError(
   "CLUSTERDOWN",
@@ -56,11 +63,8 @@ export class Proposals {
   #inLogBytes = 0;
   /** The proposal that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
-  /**
-   * Estimates the length that a value will have when a new write is applied: its length in the applied state, plus the
-   * bytes of all unapplied writes. At format level 1, this is an upper bound.
-   */
-  readonly #lengths: ValueLengthBounds;
+  /** The value of `ProposalBuilder.cumulativeBytes` up to which all writes have been applied or lost. */
+  #resolvedBytes = 0;
   readonly #inLogCostMax: number;
 
   /**
@@ -68,7 +72,7 @@ export class Proposals {
    * `entryCostMax` and `inFlightCostMax`.
    */
   constructor(
-    appliedLengthOf: AppliedLengthOf,
+    appliedLengthOf: (slot: Slot, key: Uint8Array) => number,
     entryCostMax?: number,
     inFlightCostMax: number = INFLIGHT_COST_MAX,
     largeLimits: LargeRequestLimits = LARGE_REQUEST_LIMITS,
@@ -77,10 +81,15 @@ export class Proposals {
     this.#largeLimits = largeLimits;
     this.#largeWrites = new LargeWrites(largeLimits);
     this.#inLogCostMax = inFlightCostMax;
-    const lengths = new ValueLengthBounds(appliedLengthOf, () => this.#builder.cumulativeBytes);
-    this.#lengths = lengths;
+    // Each unapplied write lengthens a value by at most its own size plus its growth. A short INCRBYFLOAT can produce
+    // hundreds of digits, so every value is assumed to be as long as the longest number.
+    const maxLengthOf = (slot: Slot, key: Uint8Array): number => {
+      const unappliedBytes = this.#builder.cumulativeBytes - this.#resolvedBytes;
+      return Math.min(ROW_VALUE_BYTES_MAX, Math.max(appliedLengthOf(slot, key), NUMBER_BYTES_MAX) + unappliedBytes);
+    };
+    const lengths = { maxLengthOf };
     this.#builder = new ProposalBuilder(
-      ({ spec, slot }, args, level) => estimatedCostOf(spec, slot, args, lengths, level),
+      ({ spec, slot }, args) => estimatedCostOf(spec, slot, args, lengths),
       entryCostMax,
       recordBytesMax,
     );
@@ -97,9 +106,9 @@ export class Proposals {
     nodeShare: number = WHOLE_SHARE,
   ): void {
     const memoryShare = rulesAt(level).logsMemoryShare ? nodeShare : WHOLE_SHARE;
-    if (rulesAt(level).hasLargeRequests && isLargeRequest(args, this.#largeLimits)) {
+    if (isLargeRequest(args, this.#largeLimits)) {
       this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() }, memoryShare);
-    } else this.#builder.add(request, args, clocks, level, isDiskFull, isOverCeiling, memoryShare);
+    } else this.#builder.add(request, args, clocks, isDiskFull, isOverCeiling, memoryShare);
   }
 
   // --- Writes that have not been proposed
@@ -249,11 +258,11 @@ export class Proposals {
   }
 
   /**
-   * Removes a proposal that has been applied or lost from the unapplied bytes that `#lengths` counts. Large writes
+   * Removes a proposal that has been applied or lost from the unapplied bytes. Large writes
    * bypass the builder, and were never counted.
    */
   #stopCountingBytes(proposal: Proposal): void {
-    if (proposal.largeWrite === undefined) this.#lengths.resolvedUpTo(proposal.cumulativeBytes);
+    if (proposal.largeWrite === undefined) this.#resolvedBytes = proposal.cumulativeBytes;
   }
 
   /**

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { LEVEL_3 } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { OK } from "../../execution/commands/index.ts";
 import type { InternalRequest } from "../../execution/state-machine/index.ts";
@@ -16,7 +15,7 @@ function leader() {
     wallMs: () => now.wallMs,
     setTimer: (_: number, done: () => void) => void timers.push(done),
   } as Env;
-  const stateMachine = { allowsLeases: true, level: LEVEL_3, applied: { term: 2 } };
+  const stateMachine = { allowsLeases: true, applied: { term: 2 } };
   const replica = { term: 2, stateMachine, wake: () => {} };
   const lease = new ReadLease({ env, wantsLeases: () => now.isWanted }, replica as unknown as ReplicaView);
   lease.onRoundBegun(1);

@@ -1,4 +1,4 @@
-import { coverageProbe, rulesAt, type Term } from "../../base/index.ts";
+import { coverageProbe, type Term } from "../../base/index.ts";
 import { encodeLeases, InternalRequest, SET_LEASES } from "../../execution/state-machine/index.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -118,10 +118,10 @@ export class ReadLease {
   /** If this replica leads, proposes SET_LEASES when the group's state differs from the cluster's setting. */
   tick(writer: Writer): void {
     const { stateMachine, term, group } = this.#replica;
-    const { allowsLeases, level, applied } = stateMachine;
+    const { allowsLeases, applied } = stateMachine;
     // Once leases are forbidden, later leaders do not wait for them. So the leader must first have waited for the
     // leases of its predecessors, which is certain once it has applied an entry of its own term.
-    if (allowsLeases === undefined || !rulesAt(level).hasReadLeases || applied.term !== term) return;
+    if (allowsLeases === undefined || applied.term !== term) return;
     if (this.#isProposing || !writer.canSubmit) return;
     const isWanted = this.#node.wantsLeases(group);
     if (isWanted ? this.#isAllowed() : !allowsLeases) return;

@@ -11,7 +11,6 @@ import { ReadIndexQueue } from "./read-index-queue.ts";
 import type { ReadLease } from "./read-lease.ts";
 import { ReadServer } from "./read-server.ts";
 import type { NodeServices, PendingRequest, ReplicaView, Request } from "./types.ts";
-import { appliedLengthsIn } from "./value-length-bounds.ts";
 
 /** The limits on the writes that wait in one replica to be proposed. Further requests wait in the router. */
 const REPLICA_PENDING_COMMANDS_MAX = 16_384;
@@ -58,7 +57,7 @@ export class ReplicaRequests {
     // that size. The meta group cannot stage parts, so it keeps the default size, which its writes never reach.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
     this.proposals = new Proposals(
-      appliedLengthsIn(replica),
+      (slot, key) => replica.stateMachine.keyspace.lengthOf(slot, key) ?? 0,
       undefined,
       undefined,
       largeLimits,

@@ -1,4 +1,4 @@
-import { type Index, rulesAt, type SherdError } from "../../base/index.ts";
+import { type Index, type SherdError } from "../../base/index.ts";
 import { ShardIndexes } from "../../execution/indexing/index.ts";
 import {
   type AppliedState,
@@ -136,8 +136,7 @@ export class ReplicaState implements KeyspaceOwner {
   onFreeze(): void {
     this.stateMachine.saveSystemRows();
     this.indexes?.onFreeze();
-    if (this.keyspace.corruption === undefined && rulesAt(this.stateMachine.level).comparesHistories)
-      this.#replica.history.save(this.keyspace);
+    if (this.keyspace.corruption === undefined) this.#replica.history.save(this.keyspace);
     this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;
     this.#replica.onFrozen(this.stateMachine.applied);
     if (this.clusterSnapshots.awaitsFlush) this.#replica.wake();

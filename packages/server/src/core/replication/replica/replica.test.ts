@@ -1,15 +1,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
-  ENTRY_COST_MAX,
   groupId,
   index,
   LARGE_REQUEST_LIMITS,
-  LEVEL_1,
-  LEVEL_2_VALUE_BYTES_MAX,
+  LEVEL_NEWEST,
   type Level,
   latin1,
   latin1Bytes,
+  MIB,
   REQUEST_MS_MAX,
   replicaId,
   slot,
@@ -47,7 +46,7 @@ class World {
   allowanceBytes = Number.POSITIVE_INFINITY;
   /** The state machine's applied position. */
   readonly applied = { index: index(0), term: term(1) };
-  level: Level = LEVEL_1;
+  level: Level = LEVEL_NEWEST;
   /** The time that applying one entry takes. */
   applyMs = 0;
   /** How often the replica asked for an iteration. */
@@ -259,50 +258,6 @@ test("a replica that stops voting lets the WAL drop its unapplied entries too, w
   expect(world.released).toBe(3);
 });
 
-describe("a leader's knowledge of value lengths", () => {
-  const APPENDS = 40;
-  const LARGEST_IN_AN_ENTRY = ENTRY_COST_MAX / LEVEL_2_VALUE_BYTES_MAX;
-
-  /** Returns the number of commands in each entry. */
-  function entriesOf(world: World): number[] {
-    world.full = true;
-    for (let n = 0; n < APPENDS; n += 1) world.write(`${world.log.length} ${n}`, { spec: APPEND });
-    world.full = false;
-    world.replica.submitToRaft();
-    const counts: number[] = [];
-    while (world.asked.length > 0) {
-      counts.push(world.asked[0]?.keys.length as number);
-      world.takes();
-    }
-    return counts;
-  }
-
-  test("is empty until it has applied an entry of its term, because earlier entries may change any value", () => {
-    const world = new World();
-    expect(entriesOf(world)).toEqual([LARGEST_IN_AN_ENTRY, APPENDS - LARGEST_IN_AN_ENTRY]);
-    world.applied.term = term(2);
-    expect(entriesOf(world)).toEqual([APPENDS]);
-  });
-
-  test("does not matter from level 2 on, where an entry's rows are not in memory together", () => {
-    const world = new World();
-    world.level = LEVEL_1 + 1;
-    expect(entriesOf(world)).toEqual([APPENDS]);
-  });
-
-  test("lasts for one term: writes that are queued when the next term begins are estimated again", () => {
-    const world = new World();
-    world.applied.term = term(2);
-    world.full = true;
-    for (let n = 0; n < APPENDS; n += 1) world.write(`k${n}`, { spec: APPEND });
-    world.replica.onRole(Role.leader, replicaId(1), term(3));
-    expect(world.waiting).toHaveLength(APPENDS);
-    world.full = false;
-    world.drain();
-    expect(world.asked.map(({ keys }) => keys.length)).toEqual([LARGEST_IN_AN_ENTRY]);
-  });
-});
-
 test("a leader proposes only while its unapplied entries are within the store's allowance", () => {
   const world = new World();
   world.allowanceBytes = 1_000;
@@ -464,7 +419,8 @@ test("a queued write does not overtake one that the Raft core drops after report
   const world = new World();
   world.write("0");
   world.drops(DropReason.full);
-  world.write("1", { bytes: REPLICA_PENDING_BYTES_MAX });
+  const filling = new Array<string>(REPLICA_PENDING_BYTES_MAX / MIB).fill("1");
+  for (const key of filling) world.write(key, { bytes: MIB });
   world.write("2");
   world.tick();
   expect(world.waiting).toHaveLength(1);
@@ -473,7 +429,7 @@ test("a queued write does not overtake one that the Raft core drops after report
   expect(world.forwarded).toEqual([]);
   world.drops(DropReason.notLeader);
   world.forward();
-  expect(world.forwarded).toEqual(["0", "1", "2"]);
+  expect(world.forwarded).toEqual(["0", ...filling, "2"]);
 });
 
 test("a leader that steps down can return more reads than a function call can take as arguments", () => {

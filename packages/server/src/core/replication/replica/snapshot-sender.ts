@@ -215,7 +215,7 @@ export class SnapshotSender {
       this.#phase = "reading";
       this.#sendChunks();
     };
-    this.#node.store.openSnapshot(this.#replica.keyspace, onOpen, this.#replica.stateMachine.level);
+    this.#node.store.openSnapshot(this.#replica.keyspace, onOpen);
   }
 
   #provideToRaft(): void {

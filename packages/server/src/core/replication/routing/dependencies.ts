@@ -46,10 +46,6 @@ export interface RoutingDependencies {
      * Returns the reason why the cluster cannot reach this format level without an operator, or undefined if it can.
      */
     obstacleTo(level: Level): string | undefined;
-    /**
-     * Returns a format level that the node is known to support, or undefined until the node has reported its version.
-     */
-    levelOf(node: NodeId): Level | undefined;
   };
   /** Copying a large request blocks the event loop. The meter counts that work, so that the node can warn its peers. */
   readonly busyNodes: { readonly meter: { add(bytes: number): void } };
@@ -65,7 +61,6 @@ export interface RoutingDependencies {
   };
   /** See `FullLinks`. */
   readonly fullLinks: {
-    exchangesReports(node: NodeId): boolean;
     queuedUntilMs(node: NodeId, group?: GroupId): number;
   };
   readonly timeouts: Pick<Timeouts, "pausedMs">;
@@ -79,7 +74,6 @@ export type ForwardDependencies = Pick<
   | "map"
   | "numbers"
   | "hints"
-  | "upgrade"
   | "largeRequests"
   | "sessionIdleMs"
   | "busyNodes"

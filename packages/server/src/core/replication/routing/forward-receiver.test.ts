@@ -48,7 +48,7 @@ const announcement = (given: object): Uint8Array =>
   utf8Bytes(JSON.stringify({ id: SENDER, name: "n", bootCounter: 1, addresses: ADDRESSES, ...given }));
 
 const admitted = (given: Partial<Forward>): ReturnType<typeof validateForward> =>
-  validateForward(forward(given), commandByOpcode, () => SHARD);
+  validateForward(forward(given), commandByOpcode);
 
 const SHARD = groupId(1);
 const PAGE = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
@@ -108,11 +108,8 @@ test.each<[string, readonly Uint8Array[]]>([
 test("a refused request can neither run nor create a session in the meta group", () => {
   const answers: [unknown, ForwardReply][] = [];
   const given = forward({ group: META_GROUP, sessionHeader: { session: 1, sequence: 1, ackedBelow: 1 } });
-  const request = new ForwardedRequest(
-    validateForward(given, commandByOpcode, () => SHARD),
-    given,
-    SENDER,
-    (to, answer) => answers.push([to, answer]),
+  const request = new ForwardedRequest(validateForward(given, commandByOpcode), given, SENDER, (to, answer) =>
+    answers.push([to, answer]),
   );
   expect(request.spec).toBe(REFUSE);
   expect(request.sessionHeader).toBeUndefined();

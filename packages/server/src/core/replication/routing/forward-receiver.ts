@@ -26,7 +26,6 @@ import {
   keysOf,
   noEffectError,
   type Reply,
-  type ShardOf,
   scriptCallsOf,
   validateCommand,
 } from "../../execution/commands/index.ts";
@@ -46,8 +45,6 @@ import {
   type WriterId,
 } from "../../execution/state-machine/index.ts";
 import {
-  type CurrentMap,
-  coordinatorOf,
   decodeAnnouncement,
   decodeMapEdit,
   decodeMembersChange,
@@ -76,7 +73,6 @@ const UNREADABLE_ANNOUNCEMENT: ErrorReply = err("the announcement names no node;
 export function validateForward(
   forward: Forward,
   commandOf: (opcode: number) => CommandSpec | undefined,
-  shardOf: ShardOf,
 ): CommandSpec | ErrorReply {
   const { group, opcode, args } = forward;
   // The meta group takes only changes of the cluster map, and the query for its version. One such change is an
@@ -99,7 +95,7 @@ export function validateForward(
   // - FETCH reads rows for the coordinator, and VALIDATE checks them.
   // - The reads that `keyReadOf` knows list or count the shard's keys, for example on behalf of SCAN or DBSIZE.
   if (opcode === Opcode.replicationProgress) {
-    const isValid = args.length <= 1 && args.every((arg) => arg.length === 4 && u32At(arg, 0) === group);
+    const isValid = args.length === 1 && args.every((arg) => arg.length === 4 && u32At(arg, 0) === group);
     return (isValid ? commandOf(opcode) : undefined) ?? unknownCommand(opcode);
   }
   if (opcode === FETCH.opcode && args.length === 1) return FETCH;
@@ -115,34 +111,34 @@ export function validateForward(
   if (bytes > REQUEST_LIMITS.commandBytesMax) {
     return err(`the command is ${bytes} bytes long; at most ${REQUEST_LIMITS.commandBytesMax} are allowed`);
   }
-  const slot = validateCommand(spec, args, shardOf);
+  // Slots can move, so the sender's cluster map may differ from this node's. The validation therefore assumes that every
+  // slot is in the shard that the sender has named. The shard's state machine rejects the keys that it does not own.
+  const slot = validateCommand(spec, args, () => group);
   // A command without keys may run in any slot of the shard.
   if (typeof slot === "number") {
-    return slotsAgree(forward.slot, slot, shardOf) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
+    return slotsAgree(forward.slot, slot) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
   }
   return slot.type === "error" ? slot : WRONG_SLOT;
 }
 
 /**
  * Whether the slot that the sender gave agrees with the slot that this node has computed from the keys. If the keys may
- * be in several slots, the two need only belong to the same shard. The reason is that an EXEC with watched keys may be
+ * be in several slots, any slot will do, because an EXEC with watched keys may be
  * sent with a slot other than that of its first key.
  */
-const slotsAgree = (sent: Slot, computed: Slot, shardOf: ShardOf): boolean =>
-  hasMultiSlotFlag(sent) ? shardOf(hashSlotOf(sent)) === shardOf(hashSlotOf(computed)) : hashSlotOf(sent) === computed;
+const slotsAgree = (sent: Slot, computed: Slot): boolean => hasMultiSlotFlag(sent) || hashSlotOf(sent) === computed;
 
 const unknownCommand = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
 /**
  * Sends a response to the node that forwarded a command. The *response* is the message between the two nodes. It
- * usually contains the command's *reply*, which is the result for the client. `group` is the command's Raft group, and
- * is omitted for a response without a reply.
+ * usually contains the command's *reply*, which is the result for the client.
  *
  * If the link is congested and no more replies can be buffered, the reply is dropped. For a `repeatable` command, the
  * forwarding node is then told to send the command again.
  */
-export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean, group?: GroupId) => void;
+export type ReplyTarget = (to: NodeId, response: ForwardReply, repeatable: boolean) => void;
 
 /**
  * A command that another node has forwarded. Its reply goes back to that node. If this node is not the leader, the
@@ -204,12 +200,7 @@ export class ForwardedRequest implements Request {
     // On a congested link, the sender of a read is told "not run, send it again" instead of the reply. That would be
     // false for a write in a session, which may have taken effect.
     const mayReportNotRun = this.sessionHeader === undefined;
-    this.#respond(
-      this.#from,
-      scriptCalls === undefined ? response : { ...response, scriptCalls },
-      mayReportNotRun,
-      this.group,
-    );
+    this.#respond(this.#from, scriptCalls === undefined ? response : { ...response, scriptCalls }, mayReportNotRun);
   }
 
   get client(): string | undefined {
@@ -287,12 +278,10 @@ export class ForwardReceiver {
   readonly #commandOf: (opcode: number) => CommandSpec | undefined;
   readonly #warnings: Pick<RateLimitedLog, "log">;
   readonly #respond: ReplyTarget;
-  readonly #shardOf: ShardOf;
-  readonly #map: CurrentMap;
   readonly #exceptions: ExceptionHandler;
 
   constructor(
-    { env, map, exceptions }: Pick<RoutingDependencies, "env" | "map" | "exceptions">,
+    { env, exceptions }: Pick<RoutingDependencies, "env" | "exceptions">,
     commandOf: (opcode: number) => CommandSpec | undefined,
     warnings: Pick<RateLimitedLog, "log">,
     respond: ReplyTarget,
@@ -301,20 +290,14 @@ export class ForwardReceiver {
     this.#commandOf = commandOf;
     this.#warnings = warnings;
     this.#respond = respond;
-    this.#map = map;
     this.#exceptions = exceptions;
-    this.#shardOf = (slot) => map.shardOf(slot);
   }
 
   /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
-    // In a cluster with a coordinator, slots can move, so the sender's cluster map may differ from this node's. The
-    // validation then assumes that every slot is in the shard that the sender has named. The shard's state machine
-    // rejects the keys that it does not own.
-    const shardOf = coordinatorOf(this.#map.current) === undefined ? this.#shardOf : () => forward.group;
     let validated: CommandSpec | ErrorReply;
     try {
-      validated = validateForward(forward, this.#commandOf, shardOf);
+      validated = validateForward(forward, this.#commandOf);
     } catch (error) {
       validated = this.#exceptions.contain(error, "arguments", this.#commandOf(forward.opcode)?.name ?? "internal");
     }

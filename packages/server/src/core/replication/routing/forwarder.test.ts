@@ -111,7 +111,6 @@ beforeEach(() => {
   let number = 0;
   const dependencies = {
     env: { monotonicMs: () => now, requestIteration: () => {}, setTimer: () => {} },
-    upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     map: { current: map as ClusterMap, shardOf: () => GROUP } as ForwardDependencies["map"],
     largeRequests: LARGE,
     sessionIdleMs: SESSION_IDLE_MS,
@@ -119,7 +118,7 @@ beforeEach(() => {
     busyNodes: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader },
-    fullLinks: { exchangesReports: () => true, queuedUntilMs: () => queuedUntilMs },
+    fullLinks: { queuedUntilMs: () => queuedUntilMs },
     timeouts: {
       pausedMs: (clock: unknown, timeoutMs?: number) =>
         clock === "any" ? anyPausedMs : clock === "busy" ? timeouts.pausedMs(clock, timeoutMs) : 0,

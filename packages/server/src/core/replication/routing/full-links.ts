@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_1, type NodeId, ROUTING_QUEUE_BYTES_MAX, rulesAt } from "../../base/index.ts";
+import { type GroupId, type NodeId, ROUTING_QUEUE_BYTES_MAX } from "../../base/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import { FULL_LINK_VALID_MS } from "../leadership/index.ts";
 import { MessageTag } from "../messages/index.ts";
@@ -11,7 +11,7 @@ const REPORT_PERIOD_MS = 250;
 const REPORT = Uint8Array.of(MessageTag.linkFull);
 const NEVER = Number.NEGATIVE_INFINITY;
 
-type Dependencies = Pick<RoutingDependencies, "self" | "env" | "links" | "map" | "hints" | "upgrade" | "replicas">;
+type Dependencies = Pick<RoutingDependencies, "self" | "env" | "links" | "map" | "hints" | "replicas">;
 
 /**
  * Tells a message that waits for a full link from one that is lost. A forwarded request can wait in three queues: on
@@ -32,20 +32,11 @@ export class FullLinks {
     this.#deps = deps;
   }
 
-  /** Whether the node sends and reads the reports of full links and of dropped replies. */
-  exchangesReports(node: NodeId): boolean {
-    return node === this.#deps.self || rulesAt(this.#deps.upgrade.levelOf(node) ?? LEVEL_1).reportsFullLinks;
-  }
-
   /**
    * Returns the latest time at which a request to the node, or its reply, may have been waiting for a link. Timers that
-   * resend count from then. An older release drops replies silently when its link is full, so its timers never wait.
+   * resend count from then.
    */
   queuedUntilMs(node: NodeId, group?: GroupId): number {
-    return this.exchangesReports(node) ? this.#lastFullMs(node, group) : NEVER;
-  }
-
-  #lastFullMs(node: NodeId, group: GroupId | undefined): number {
     // The coordinator in turn waits for the leaders of the shards.
     const isCoordinator = group !== undefined && group === coordinatorOf(this.#deps.map.current);
     return isCoordinator ? this.#anyFullMs : (this.#fullMs.get(node) ?? NEVER);
@@ -58,7 +49,7 @@ export class FullLinks {
     if (leader === undefined) return false;
     // Reads of locked keys wait for the coordinator.
     if (this.#deps.replicas.get(group)?.stateMachine.lockingBatch !== undefined) return this.delays();
-    return this.#tickMs - this.#lastFullMs(leader, group) < FULL_LINK_VALID_MS;
+    return this.#tickMs - this.queuedUntilMs(leader, group) < FULL_LINK_VALID_MS;
   }
 
   onReport(from: NodeId): void {
@@ -100,7 +91,6 @@ export class FullLinks {
   #report(nowMs: number): void {
     const { self, links, map } = this.#deps;
     this.#reportedMs = nowMs;
-    for (const node of map.current.nodes.keys())
-      if (node !== self && this.exchangesReports(node)) links.send(node, REPORT, ROUTING_QUEUE_BYTES_MAX);
+    for (const node of map.current.nodes.keys()) if (node !== self) links.send(node, REPORT, ROUTING_QUEUE_BYTES_MAX);
   }
 }

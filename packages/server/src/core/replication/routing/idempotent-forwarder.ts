@@ -1,14 +1,6 @@
-import {
-  type GroupId,
-  isLargeRequest,
-  LEVEL_1,
-  META_GROUP,
-  type NodeId,
-  REQUEST_MS_MAX,
-  rulesAt,
-} from "../../base/index.ts";
+import { type GroupId, isLargeRequest, META_GROUP, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import { INDETERMINATE, noEffectError, type OutcomeKind, type Reply } from "../../execution/commands/index.ts";
-import { isClientCommand, sessionHeaderAt } from "../../execution/state-machine/index.ts";
+import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, MAP_CONFLICT } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
 import type { OverdueCheck, PendingRequest, Request, TermConfirmation } from "../replica/index.ts";
@@ -128,10 +120,7 @@ export class IdempotentForwarder {
     item.addAttempt(id, this.#dependencies.env.monotonicMs());
     this.#byId.set(id, item);
     const { group, target, args } = item;
-    const { client, slot, spec, traced } = item.request;
-    const sessionHeader =
-      item.request.sessionHeader &&
-      sessionHeaderAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, item.request.sessionHeader);
+    const { client, slot, spec, traced, sessionHeader } = item.request;
     const clientNumber = typeof client === "number" ? client : undefined;
     this.#deliver(target, {
       id,
@@ -154,7 +143,7 @@ export class IdempotentForwarder {
    */
   #confirmationOf({ group, request, extraMs }: InFlight): TermConfirmation | undefined {
     const replica = this.#dependencies.replicas.get(group);
-    if (replica?.serves !== true || !rulesAt(replica.stateMachine.level).confirmsTermInForwardedReads) return undefined;
+    if (replica?.serves !== true) return undefined;
     if (extraMs > 0 || request.spec.flags.includes("write")) return undefined;
     return { replica: replica.id, term: replica.term };
   }

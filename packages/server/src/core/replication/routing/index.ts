@@ -23,7 +23,6 @@ export { FINISH_DELAY_MS_MAX, FinishDeferral } from "./finish-deferral.ts";
 export { REFUSAL_NOT_LOGGED } from "./forward-receiver.ts";
 export { FullLinks } from "./full-links.ts";
 export { type LocalReadCompletion, LocalReads, type ReadPart } from "./local-read.ts";
-export { isLevelTooLow } from "./router.ts";
 export { Routing, type RoutingCounts } from "./routing.ts";
 export { TimeGuard } from "./time-guard.ts";
 export { Timeouts } from "./timeouts.ts";

@@ -25,7 +25,7 @@ interface Transfer {
  * link's queue is short, so Raft's heartbeats and all other messages overtake a large one.
  *
  * The large messages to one node keep their order. Like any message they may be lost, and the sender must then send
- * them again. The caller limits how many it has in flight. Only nodes that support format level 3 understand them.
+ * them again. The caller limits how many it has in flight.
  */
 export class LargeMessages {
   readonly #deps: LargeMessagesDependencies;

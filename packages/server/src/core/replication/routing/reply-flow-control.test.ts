@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { ByteReader, LEVEL_2_VALUE_BYTES_MAX, type NodeId, nodeId } from "../../base/index.ts";
+import { ByteReader, type NodeId, nodeId, ROW_VALUE_BYTES_MAX } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { decodeForwardReply, decodeMessage, MessageTag } from "../messages/index.ts";
 import {
@@ -13,7 +13,7 @@ import {
 
 const [SLOW, OTHER] = ["a", "b"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId];
 const MIB = 1024 * 1024;
-const bytes = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX);
+const bytes = new Uint8Array(ROW_VALUE_BYTES_MAX);
 
 /** Links that keep what is sent until the test takes it. */
 class Links {
@@ -37,6 +37,8 @@ class Links {
     const queue = this.queues.get(to) ?? [];
     this.queues.delete(to);
     return queue.map((message) => {
+      const decoded = decodeMessage(message);
+      if (decoded.tag === MessageTag.replyDropped) return decoded.id;
       const { id, declinedReplyBytes } = decodeForwardReply(new ByteReader(message, 1));
       return declinedReplyBytes === undefined ? id : -id;
     });
@@ -47,7 +49,7 @@ let links: Links;
 let answers: ReplyFlowControl;
 beforeEach(() => {
   links = new Links();
-  answers = new ReplyFlowControl(links, () => false);
+  answers = new ReplyFlowControl(links);
 });
 
 const answer = (to: NodeId, id: number, size: number, repeatable = true): void =>
@@ -86,8 +88,8 @@ test("small replies do not queue behind large ones, but wait for capacity", () =
 
 test("a steady stream of small replies does not starve a large one", () => {
   const small = REPLY_LARGE_BYTES_MIN / 2;
-  answer(SLOW, 1, LEVEL_2_VALUE_BYTES_MAX);
-  answer(SLOW, 2, LEVEL_2_VALUE_BYTES_MAX);
+  answer(SLOW, 1, ROW_VALUE_BYTES_MAX);
+  answer(SLOW, 2, ROW_VALUE_BYTES_MAX);
   let passed = 0;
   for (let id = 100; !links.take(SLOW).includes(2); id += 1) {
     // The small replies never leave room for a large one.
@@ -112,9 +114,9 @@ function drain(): number[] {
 }
 
 test("a value of the maximum size is sent once the link's queue is empty", () => {
-  answer(SLOW, 1, LEVEL_2_VALUE_BYTES_MAX);
+  answer(SLOW, 1, ROW_VALUE_BYTES_MAX);
   expect(answers.heldBytes).toBe(0);
-  answer(SLOW, 2, LEVEL_2_VALUE_BYTES_MAX);
+  answer(SLOW, 2, ROW_VALUE_BYTES_MAX);
   answers.pump();
   expect(links.take(SLOW)).toEqual([1]);
   answers.pump();
@@ -122,18 +124,18 @@ test("a value of the maximum size is sent once the link's queue is empty", () =>
 });
 
 test("a read whose reply is too large to queue is told so in order; other replies are dropped and counted", () => {
-  const held = Math.floor(REPLIES_HELD_BYTES_MAX / LEVEL_2_VALUE_BYTES_MAX) - 1;
+  const held = Math.floor(REPLIES_HELD_BYTES_MAX / ROW_VALUE_BYTES_MAX) - 1;
   // The first one leaves at once.
-  for (let id = 1; id <= 1 + held; id += 1) answer(SLOW, id, LEVEL_2_VALUE_BYTES_MAX);
-  answer(SLOW, 50, LEVEL_2_VALUE_BYTES_MAX);
-  answer(SLOW, 51, LEVEL_2_VALUE_BYTES_MAX, false);
+  for (let id = 1; id <= 1 + held; id += 1) answer(SLOW, id, ROW_VALUE_BYTES_MAX);
+  answer(SLOW, 50, ROW_VALUE_BYTES_MAX);
+  answer(SLOW, 51, ROW_VALUE_BYTES_MAX, false);
   expect([answers.postponed, answers.dropped]).toEqual([1, 1]);
   expect(answers.heldBytes).toBeLessThanOrEqual(REPLIES_HELD_BYTES_MAX);
-  expect(drain()).toEqual([...Array.from({ length: 1 + held }, (_, n) => n + 1), -50]);
+  expect(drain()).toEqual([...Array.from({ length: 1 + held }, (_, n) => n + 1), -50, 51]);
 });
 
 test("closing a link drops its queued replies", () => {
-  for (let id = 1; id <= 5; id += 1) answer(SLOW, id, LEVEL_2_VALUE_BYTES_MAX);
+  for (let id = 1; id <= 5; id += 1) answer(SLOW, id, ROW_VALUE_BYTES_MAX);
   answers.onLinkDown(SLOW);
   expect(answers.heldBytes).toBe(0);
   links.take(SLOW);
@@ -141,10 +143,9 @@ test("closing a link drops its queued replies", () => {
   expect(links.take(SLOW)).toEqual([99]);
 });
 
-test("a node that reads such notices is told of a dropped reply, behind the waiting ones", () => {
-  answers = new ReplyFlowControl(links, () => true);
+test("a node is told of a dropped reply, behind the waiting ones", () => {
   let id = 0;
-  while (answers.dropped === 0) answer(SLOW, ++id, LEVEL_2_VALUE_BYTES_MAX, false);
+  while (answers.dropped === 0) answer(SLOW, ++id, ROW_VALUE_BYTES_MAX, false);
   while (answers.heldBytes > 0) {
     links.take(SLOW);
     answers.pump();
@@ -161,6 +162,6 @@ test("a backlog in other lanes holds no reply back", () => {
     },
     writeQueued: () => {},
   };
-  new ReplyFlowControl(links, () => true).send("a".repeat(40) as NodeId, { id: 1, reply: undefined }, false);
+  new ReplyFlowControl(links).send("a".repeat(40) as NodeId, { id: 1, reply: undefined }, false);
   expect(sent).toBe(1);
 });

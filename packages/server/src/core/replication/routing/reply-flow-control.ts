@@ -1,4 +1,4 @@
-import { KIB, LEVEL_2_VALUE_BYTES_MAX, MIB, type NodeId } from "../../base/index.ts";
+import { KIB, MIB, type NodeId, ROW_VALUE_BYTES_MAX } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { replyBytes } from "../../execution/commands/index.ts";
 import { encodeForwardReply, encodeReplyDropped, type ForwardReply, MessageTag } from "../messages/index.ts";
@@ -7,7 +7,7 @@ import { encodeForwardReply, encodeReplyDropped, type ForwardReply, MessageTag }
  * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. A reply with
  * the largest row fits.
  */
-export const REPLIES_QUEUE_BYTES_MAX: number = LEVEL_2_VALUE_BYTES_MAX + 64 * KIB;
+export const REPLIES_QUEUE_BYTES_MAX: number = ROW_VALUE_BYTES_MAX + 64 * KIB;
 
 /**
  * In this file, a reply is large if it has at least this size. Large replies are sent in order, and small ones may
@@ -46,22 +46,17 @@ interface Waiting {
  * If too many bytes are waiting, a further reply is discarded:
  * - For a read, the other node is told so, and sends the read again when its client can take the reply.
  * - For a write, the other node is told that the reply was dropped. It sends the write again, and gets its session's
- *   stored reply. A node below format level 6 is not told, and relies on its timer.
+ *   stored reply.
  */
 export class ReplyFlowControl {
   /** Counters since the start of the process. */
   dropped = 0;
   postponed = 0;
   readonly #links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued">;
-  readonly #readsDropNotices: (node: NodeId) => boolean;
   readonly #waiting: Map<NodeId, Waiting> = new Map();
   #heldBytes = 0;
 
-  constructor(
-    links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued">,
-    readsDropNotices: (node: NodeId) => boolean,
-  ) {
-    this.#readsDropNotices = readsDropNotices;
+  constructor(links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued">) {
     this.#links = links;
   }
 
@@ -132,8 +127,7 @@ export class ReplyFlowControl {
       waiting.large.push({ reply: { id: held.reply.id, reply: undefined, declinedReplyBytes: bytes }, bytes: 0 });
     } else {
       this.dropped += 1;
-      if (this.#readsDropNotices(to))
-        waiting.large.push({ reply: { id: held.reply.id, reply: undefined }, bytes: 0, isDropped: true });
+      waiting.large.push({ reply: { id: held.reply.id, reply: undefined }, bytes: 0, isDropped: true });
     }
   }
 

@@ -101,7 +101,6 @@ beforeEach(() => {
   const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote) };
   obstacle = "c is old";
   const upgrade = {
-    levelOf: () => LEVEL_NEWEST,
     obstacleTo() {
       return obstacle;
     },
@@ -135,6 +134,7 @@ function replicaHere(): Replica | undefined {
   if (replica === undefined) return undefined;
   const { given, arrivedMs, level } = replica;
   const requests = {
+    hasServedLevel: true,
     ...replica,
     submitWrite: (request: Request, args: readonly Uint8Array[]) => {
       proposed.push(request);

@@ -6,7 +6,6 @@ import {
   LEADER_CHANGE_MS,
   LEADER_WAIT_MS,
   META_GROUP,
-  rulesAt,
   SherdError,
   WAITING_BYTES_MAX,
   WAITING_REQUESTS_MAX,
@@ -340,7 +339,7 @@ export class Router {
     if (this.#timeGuard.mustWait(replica, request, args, this.#arrivals.nowMs())) return false;
     // Scripts wait too, because their entry would say that the disk is full.
     if (fullDiskHandover.holdsWrites(replica) && request.spec.flags.includes("denyoom")) return false;
-    let refusal = leaderErrorFor(replica, request, args, this.#dependencies);
+    let refusal = leaderErrorFor(request, args, this.#dependencies);
     if (refusal === undefined && needsHigherLevel(replica, request, args)) {
       // Normally the shard is about to raise its format level, and the write waits for that. The write fails at once if
       // an operator has to act first, for example because a node still runs an older version.
@@ -390,9 +389,6 @@ export class Router {
     }
     const isCoordinatorMessage = isFromCoordinator(request.spec.opcode);
     if (this.#forwarder.isFull && !isCoordinatorMessage) return false;
-    // A write in a client's own session is encoded differently for a node that runs an older version. It therefore
-    // waits until the leader's node has reported which format level it supports.
-    if (request.sessionHeader !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // A forwarded write may have to be repeated, so it normally goes into this node's session, which deduplicates it.
     // Three kinds of writes are already safe to repeat: writes to the meta group, messages from the coordinator, and
     // writes in a client's own session.
@@ -419,10 +415,6 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
 const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   spec.flags.includes("write") && !fitsLevel(stateMachine.level, spec, args);
 
-/** Whether a write was refused because its shard has not reached the format level that it needs. */
-export const isLevelTooLow = (reply: Reply): boolean =>
-  reply.type === "error" && reply.text.startsWith("SHERD_LEVEL_NOT_YET");
-
 const levelTooLowError = (why: string): ErrorReply =>
   noEffectError("ERR", new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
@@ -430,7 +422,6 @@ const levelTooLowError = (why: string): ErrorReply =>
  * Returns the error with which this node, as the shard's leader, rejects the command, or undefined if there is none.
  */
 function leaderErrorFor(
-  { stateMachine }: Replica,
   request: Request,
   args: readonly Uint8Array[],
   { dataSize, eligibility, largeRequests, log, name, replicas }: RoutingDependencies,
@@ -442,10 +433,7 @@ function leaderErrorFor(
   }
   if (!eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
   // Only running a script shows whether it adds data. A large write always does, because its parts are stored as rows.
-  const isCheckedWhenRun =
-    rulesAt(stateMachine.level).runsScriptsOnFullDisk &&
-    !isKnownToAddData(request.spec, args) &&
-    !isLargeRequest(args, largeRequests);
+  const isCheckedWhenRun = !isKnownToAddData(request.spec, args) && !isLargeRequest(args, largeRequests);
   // Even a script that fails takes space in the WAL. If scripts outpaced the flushes, they would fill the disk.
   return isCheckedWhenRun && log.hasRoomFor(proposedBytesOf(replicas)) ? undefined : diskFullError(`node ${name}`);
 }

@@ -4,18 +4,13 @@ import {
   handlingWorkOf,
   isLargeRequest,
   LEADER_WAIT_MS,
-  LEVEL_2_REPLY_BYTES_MAX,
-  LEVEL_NEWEST,
   type NodeId,
   type RateLimitedLog,
   REQUEST_MS_MAX,
   ROUTING_QUEUE_BYTES_MAX,
-  rulesAt,
 } from "../../base/index.ts";
 import {
   type CommandSpec,
-  err,
-  errorReply,
   observing,
   type Reply,
   replyBytes,
@@ -27,7 +22,6 @@ import {
   Opcode,
   PREPARE,
   PREPARE_DENY_OOM,
-  SESSION_ERROR,
   VALIDATE,
 } from "../../execution/state-machine/index.ts";
 import type { TrafficKind } from "../leadership/index.ts";
@@ -44,21 +38,6 @@ import { ReplyReceiver } from "./reply-receiver.ts";
 import { ReplySender } from "./reply-sender.ts";
 import { Router } from "./router.ts";
 import { WriteReplyFetcher } from "./write-reply-fetcher.ts";
-
-/**
- * The largest reply that is forwarded in one message. Below format level 3 a reply must fit into one frame of the peer
- * protocol, whose limit is twice LEVEL_2_REPLY_BYTES_MAX. A reply can exceed LEVEL_2_REPLY_BYTES_MAX, because levels 1
- * and 2 do not count the status replies that scripts return.
- */
-const WHOLE_REPLY_BYTES_MAX: number = 1.5 * LEVEL_2_REPLY_BYTES_MAX;
-const NOT_FORWARDED = err(
-  `the command has run, but its reply exceeds the ${WHOLE_REPLY_BYTES_MAX} bytes that nodes can forward below format level 3`,
-);
-/**
- * The same error for a write, which must not get ERR, because clients take that to mean "no effect". This kind says
- * that the session cannot return the write's reply. Unlike INDETERMINATE, it does not make the sender retry.
- */
-const WRITE_REPLY_NOT_FORWARDED = errorReply(SESSION_ERROR.acknowledged, NOT_FORWARDED.text);
 
 /** Leaders move to the node that sends most of these requests. A cross-shard batch counts as one of the coordinator's. */
 function trafficKindOf(opcode: number): TrafficKind | undefined {
@@ -132,7 +111,7 @@ export class Routing {
   ) {
     this.#dependencies = dependencies;
     this.largeMessages = new LargeMessages(dependencies);
-    this.#replyFlow = new ReplyFlowControl(dependencies.links, (node) => dependencies.fullLinks.exchangesReports(node));
+    this.#replyFlow = new ReplyFlowControl(dependencies.links);
     const { env, admission } = dependencies;
     this.replySender = new ReplySender(dependencies, admission.replies);
     this.replyReceiver = new ReplyReceiver(dependencies, admission.replies, (from, error) => {
@@ -152,8 +131,8 @@ export class Routing {
       this.#writeReplies,
     );
     this.#router = new Router(dependencies, this.#arrivals, this.#forwarder);
-    this.#forwardReceiver = new ForwardReceiver(dependencies, commandOf, warnings, (to, reply, repeatable, group) =>
-      this.#sendReply(to, reply, repeatable, group),
+    this.#forwardReceiver = new ForwardReceiver(dependencies, commandOf, warnings, (to, reply, repeatable) =>
+      this.#sendReply(to, reply, repeatable),
     );
   }
 
@@ -306,31 +285,21 @@ export class Routing {
     this.#dependencies.env.requestIteration();
   }
 
-  #sendReply(to: NodeId, given: ForwardReply, repeatable: boolean, group: GroupId | undefined): void {
-    const { self, env, loadGuard } = this.#dependencies;
+  #sendReply(to: NodeId, given: ForwardReply, repeatable: boolean): void {
+    const { self, env, loadGuard, admission } = this.#dependencies;
     const response = loadGuard?.attachTo(given) ?? given;
     const { id, reply } = response;
     const bytes = reply === undefined ? 0 : replyBytes(reply);
-    const heldReplyBytes = this.#isLarge(bytes, group) ? replyMemoryBytes(reply as Reply) : undefined;
+    // A large reply is offered for fetching instead of being sent whole.
+    const heldReplyBytes = bytes > admission.replies.limits.largeBytes ? replyMemoryBytes(reply as Reply) : undefined;
     if (to === self) this.#selfReplies.push(heldReplyBytes === undefined ? response : { ...response, heldReplyBytes });
     else if (heldReplyBytes === undefined) {
-      const tooLarge = repeatable ? NOT_FORWARDED : WRITE_REPLY_NOT_FORWARDED;
-      this.#replyFlow.send(to, bytes > WHOLE_REPLY_BYTES_MAX ? { id, reply: tooLarge } : response, repeatable);
+      this.#replyFlow.send(to, response, repeatable);
       if (this.#willWriteLinks && this.#replyFlow.heldBytes === 0) return;
     } else {
       this.replySender.hold(to, id, reply as Reply, heldReplyBytes);
       this.#replyFlow.send(to, { ...response, reply: undefined, heldReplyBytes }, false);
     }
     env.requestIteration();
-  }
-
-  /**
-   * Whether a reply is offered for fetching instead of being sent whole. Below format level 3 it never is, because the
-   * receiver may run a release that cannot fetch replies.
-   */
-  #isLarge(bytes: number, group: GroupId | undefined): boolean {
-    const { admission, replicas } = this.#dependencies;
-    if (group === undefined || bytes <= admission.replies.limits.largeBytes) return false;
-    return rulesAt(replicas.get(group)?.stateMachine.level ?? LEVEL_NEWEST).hasLargeReplies;
   }
 }

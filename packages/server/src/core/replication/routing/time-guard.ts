@@ -1,4 +1,4 @@
-import { META_GROUP, rulesAt } from "../../base/index.ts";
+import { META_GROUP } from "../../base/index.ts";
 import {
   BATCH_AHEAD,
   type ErrorReply,
@@ -43,8 +43,6 @@ export class TimeGuard {
         `Node ${name} cannot set a TTL or run a script until a majority of the nodes' clocks agrees. See \`sherd status\`.`,
       );
     }
-    // Without this rule log time stays ahead, and the requests would be rejected for just as long.
-    if (!rulesAt(shard.level).lowersLogTime) return undefined;
     if (isPrepare(spec.opcode) && this.isBatchAhead(args[0] as Uint8Array)) return BATCH_AHEAD;
     if (!clock.isFarAhead(shard.applied.logTimeMs)) return undefined;
     // A relative TTL would end late, and an absolute one at once.

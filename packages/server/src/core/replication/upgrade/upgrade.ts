@@ -117,15 +117,6 @@ export class Upgrade {
     return level;
   }
 
-  /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
-  levelOf(node: NodeId): Level | undefined {
-    if (this.#reported.has(node)) return this.#reported.get(node)?.newest ?? LEVEL_1;
-    const { newest, minPeerLevel } = this.#directory;
-    // Nodes below `minPeerLevel` are refused when they connect. That is enough unless it leaves open how the node
-    // expects a client's session to be encoded.
-    return minPeerLevel >= newest || rulesAt(minPeerLevel).flagsClientSessions ? minPeerLevel : undefined;
-  }
-
   /** True if the node is connected, and supports this node's newest level. */
   runsThisRelease(node: NodeId): boolean {
     return this.#deps.links.isUp(node) && (this.#reported.get(node)?.newest ?? LEVEL_1) >= this.#directory.newest;

@@ -49,7 +49,7 @@ export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
       const isDryRun = args[0] !== undefined && word(args[0]) === "dryrun";
       const otherSite = parseOtherSite(args.slice(isDryRun ? 1 : 0));
       if (!Array.isArray(otherSite)) return otherSite;
-      if (isDryRun) return node.readOnly.checkDemotion(otherSite);
+      if (isDryRun) return OK;
       return replyLater(client, (done) => {
         client.sparedUpTo = Number.POSITIVE_INFINITY;
         node.readOnly.demote(otherSite, (reply) => {

@@ -1,18 +1,7 @@
 import { readFileSync } from "node:fs";
-import { inflateRawSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import {
-  compareBytes,
-  groupId,
-  index,
-  LEVEL_7,
-  latin1,
-  latin1Bytes,
-  prefixId,
-  replicaId,
-  slot,
-} from "../../base/index.ts";
+import { compareBytes, groupId, index, latin1, latin1Bytes, prefixId, replicaId, slot } from "../../base/index.ts";
 import { RowClass, RowCodec, rowKey } from "./engine-format.ts";
 import type { IncomingSnapshot, Keyspace } from "./index.ts";
 import type { Block } from "./rows/block-pool.ts";
@@ -94,19 +83,9 @@ test("another format is refused, even if none of its other rows can be decoded",
   expect(error.detail).toContain("format 2, expected 1");
 });
 
-test("the chunks of a snapshot match the golden file", () => {
+test("the chunks of a snapshot match their golden file", () => {
   const { world, keyspace } = example();
-  const [rows, totals] = chunksOf(world, keyspace) as [Uint8Array, Uint8Array];
-  const [goldenRows, plain, goldenTotals] = golden("snapshot.hex") as [string, string, string];
-  // The compressed body, and so the checksums, depend on the version of zlib. Nothing else does.
-  expect(hex(rows.subarray(8, 24))).toBe(goldenRows.slice(16, 48));
-  expect(hex(inflateRawSync(rows.subarray(24)))).toBe(plain);
-  expect(hex(totals.subarray(8, 40))).toBe(goldenTotals.slice(16, 80));
-});
-
-test("the chunks of version 2 match their golden file", () => {
-  const { world, keyspace } = example();
-  expect(chunksOf(world, keyspace, LEVEL_7).map(hex)).toEqual(golden("snapshot-2.hex"));
+  expect(chunksOf(world, keyspace).map(hex)).toEqual(golden("snapshot-2.hex"));
 });
 
 test.each(["snapshot.hex", "snapshot-2.hex"])("a snapshot made earlier is received: %s", (file) => {

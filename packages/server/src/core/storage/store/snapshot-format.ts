@@ -8,7 +8,7 @@ const FLAG_FINAL = 0x01;
 /** A larger body is not compressed, which bounds the codec's memory and its time on the main thread. */
 const LZ4_BYTES_MAX = 2 * 1024 * 1024;
 
-/** The versions differ in how a body is compressed. */
+/** The versions differ in how a body is compressed. Only old archives have chunks with deflate. */
 export const ChunkVersion = { deflate: 1, lz4: 2 } as const;
 export type ChunkVersion = (typeof ChunkVersion)[keyof typeof ChunkVersion];
 
@@ -73,16 +73,9 @@ function isIncompressible(env: Env, plain: Uint8Array): boolean {
   return env.lz4.compress(sample, SAMPLE_BYTES - SAMPLE_BYTES / 8) === undefined;
 }
 
-/** `done` may be called synchronously. */
-export function compressBody(
-  env: Env,
-  version: ChunkVersion,
-  plain: Uint8Array,
-  done: (body: Uint8Array) => void,
-): void {
-  if (version === ChunkVersion.deflate) return env.deflate(plain, done);
-  if (plain.length === 0 || plain.length > LZ4_BYTES_MAX || isIncompressible(env, plain)) return done(plain);
-  done(env.lz4.compress(plain, plain.length - 1) ?? plain);
+export function compressBody(env: Env, plain: Uint8Array): Uint8Array {
+  if (plain.length === 0 || plain.length > LZ4_BYTES_MAX || isIncompressible(env, plain)) return plain;
+  return env.lz4.compress(plain, plain.length - 1) ?? plain;
 }
 
 /** `done` may be called synchronously. It gets undefined if the body is corrupt. */

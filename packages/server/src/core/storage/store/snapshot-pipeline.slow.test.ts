@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { LEVEL_6, LEVEL_7, type Level } from "../../base/index.ts";
 import type { IncomingSnapshot, Keyspace, SnapshotReader } from "./index.ts";
 import { type Chunk, decodeChunk, decompressBody, encodeChunk } from "./snapshot-format.ts";
 import { flush, makeKeyspace, put, read, restOf } from "./testing/steps.ts";
@@ -14,7 +13,7 @@ function opened(world = new World(undefined, undefined, 1_000)): World {
   return world;
 }
 
-function sender(): { world: World; keyspace: Keyspace; open: (level?: Level) => SnapshotReader } {
+function sender(): { world: World; keyspace: Keyspace; open: () => SnapshotReader } {
   const world = opened();
   const keyspace = makeKeyspace(world);
   put(keyspace, 1, Object.fromEntries(KEYS.map((key, at) => [key, VALUES[at] as string])));
@@ -22,13 +21,13 @@ function sender(): { world: World; keyspace: Keyspace; open: (level?: Level) => 
   return {
     world,
     keyspace,
-    open: (level = LEVEL_7) => world.get((done) => world.store?.openSnapshot(keyspace, done, level)),
+    open: () => world.get((done) => world.store?.openSnapshot(keyspace, done)),
   };
 }
 
-function chunksAt(level: Level): Uint8Array[] {
+function allChunks(): Uint8Array[] {
   const { world, open } = sender();
-  return restOf(world, open(level));
+  return restOf(world, open());
 }
 
 const receive = (world: World, old: Keyspace = makeKeyspace(world)): IncomingSnapshot =>
@@ -50,12 +49,8 @@ function install(world: World, incoming: IncomingSnapshot, chunks: readonly Uint
 const prefixesIn = (world: World): number =>
   new Set([...world.engine.copy().rows.keys()].map((key) => key.slice(0, 4))).size;
 
-test.each([
-  [LEVEL_6, 1],
-  [LEVEL_7, 2],
-])("level %i has chunks of version %i, of which several are written together", (level, version) => {
-  const [world, chunks] = [opened(), chunksAt(level)];
-  expect(new Set(chunks.map((chunk) => decodeChunk(world.env, chunk)?.version))).toEqual(new Set([version]));
+test("several chunks are written together", () => {
+  const [world, chunks] = [opened(), allChunks()];
   const incoming = receive(world);
   const ingest = world.engine.ingest.bind(world.engine);
   let tables = 0;
@@ -68,7 +63,7 @@ test.each([
 });
 
 test.each([0, 1, 1_000])("a transfer continues after a crash at any step that loses %i write batches", (lost) => {
-  const chunks = chunksAt(LEVEL_7);
+  const chunks = allChunks();
   const resumedAt = new Set<number>();
   for (let steps = 0, isOver = false; !isOver; steps += 1) {
     const world = opened();
@@ -90,7 +85,7 @@ test.each([0, 1, 1_000])("a transfer continues after a crash at any step that lo
 });
 
 test("a transfer that is dropped at any step leaves no rows", () => {
-  const chunks = chunksAt(LEVEL_7);
+  const chunks = allChunks();
   for (let steps = 0, isOver = false; !isOver; steps += 1) {
     const world = opened();
     const incoming = receive(world);
@@ -107,7 +102,7 @@ test("no more than two tables of chunks are accepted while the engine stalls", (
   const world = opened();
   const incoming = receive(world);
   world.engine.writeMemtable = () => undefined;
-  feed(incoming, chunksAt(LEVEL_7), () => undefined);
+  feed(incoming, allChunks(), () => undefined);
   world.runUntilIdle();
   expect(incoming.chunks).toBeGreaterThan(8);
   expect(incoming.chunks).toBeLessThanOrEqual(16);
@@ -140,7 +135,7 @@ test("chunks end among tombstones, and are reproduced after a compaction has rem
 
 test("a body that is corrupt under a valid checksum is rejected", () => {
   const { env } = new World();
-  const chunk = decodeChunk(env, chunksAt(LEVEL_7)[0] as Uint8Array) as Chunk;
+  const chunk = decodeChunk(env, allChunks()[0] as Uint8Array) as Chunk;
   let plain: Uint8Array = new Uint8Array(0);
   decompressBody(env, chunk, (bytes) => (plain = bytes as Uint8Array));
   const accepts = (change: Partial<Chunk>): boolean => {
@@ -178,7 +173,7 @@ test("a nearly full disk drops the chunks of an interrupted transfer", () => {
   const world = opened();
   const old = makeKeyspace(world);
   const incoming = receive(world, old);
-  expect(world.get((done) => feed(incoming, chunksAt(LEVEL_7).slice(0, 3), done))).toBe(true);
+  expect(world.get((done) => feed(incoming, allChunks().slice(0, 3), done))).toBe(true);
   incoming.keep();
   world.store?.tick(false);
   expect(world.store?.keptChunks(old, "snapshot")).toBe(3);

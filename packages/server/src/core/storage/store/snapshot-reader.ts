@@ -6,7 +6,7 @@ import { prefixStart } from "./engine-format.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { PackedRowCursor } from "./packed-rows.ts";
 import { successor } from "./range-reader.ts";
-import { addToDigest, type ChunkVersion, compressBody, encodeChunk, encodeTotals } from "./snapshot-format.ts";
+import { addToDigest, ChunkVersion, compressBody, encodeChunk, encodeTotals } from "./snapshot-format.ts";
 import { estimateSnapshotBytes } from "./snapshot-size.ts";
 import type { SnapshotReader } from "./types.ts";
 
@@ -55,7 +55,6 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #deferred: DeferredTasks;
-  readonly #version: ChunkVersion;
   readonly #keyspace: MemoryKeyspace;
   readonly #snapshot: EngineSnapshot;
   readonly #chunkBytes: number;
@@ -79,12 +78,10 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     keyspace: MemoryKeyspace,
     snapshot: EngineSnapshot,
     chunkBytes: number,
-    version: ChunkVersion,
   ) {
     this.#env = env;
     this.#engine = engine;
     this.#deferred = deferred;
-    this.#version = version;
     this.#keyspace = keyspace;
     this.#snapshot = snapshot;
     this.#chunkBytes = chunkBytes;
@@ -159,7 +156,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     if (start === undefined) return;
     if (sequence === this.#final) {
       const body = encodeTotals({ rows: start.rows, digest: start.digest, applied: this.applied });
-      this.#ready.push(encodeChunk(this.#env, { ...FINAL, version: this.#version, sequence, body }));
+      this.#ready.push(encodeChunk(this.#env, { ...FINAL, version: ChunkVersion.lz4, sequence, body }));
     } else {
       this.#draft = { sequence, parts: [], rows: 0, bytes: 0, yields: 0 };
       this.#read(this.#draft, latin1Bytes(start.from));
@@ -214,26 +211,24 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   /** `next` is the key at which the chunk's database continues, if it does. */
   #finish(draft: Draft, next: Uint8Array | undefined): void {
     const { sequence, rows, bytes: plainBytes } = draft;
-    const version = this.#version;
+    const version = ChunkVersion.lz4;
     const start = this.#starts[sequence] as ChunkStart;
     const { database } = this.#sections[start.section] as Section;
-    compressBody(this.#env, version, concatBytes(draft.parts), (body) => {
-      if (this.#draft !== draft) return;
-      const chunk = encodeChunk(this.#env, { version, sequence, final: false, database, rows, plainBytes, body });
-      if (sequence + 1 === this.#starts.length) {
-        const following = next === undefined ? this.#sections[start.section + 1] : undefined;
-        if (next === undefined && following === undefined) this.#final = sequence + 1;
-        this.#starts.push({
-          from: latin1(following === undefined ? (next ?? this.#endOf(start.section)) : prefixStart(following.prefix)),
-          section: following === undefined ? start.section : start.section + 1,
-          rows: start.rows + rows,
-          bytes: start.bytes + plainBytes,
-          digest: addToDigest(this.#env, start.digest, chunk),
-        });
-      }
-      this.#draft = undefined;
-      this.#ready.push(chunk);
-      this.#advance();
-    });
+    const body = compressBody(this.#env, concatBytes(draft.parts));
+    const chunk = encodeChunk(this.#env, { version, sequence, final: false, database, rows, plainBytes, body });
+    if (sequence + 1 === this.#starts.length) {
+      const following = next === undefined ? this.#sections[start.section + 1] : undefined;
+      if (next === undefined && following === undefined) this.#final = sequence + 1;
+      this.#starts.push({
+        from: latin1(following === undefined ? (next ?? this.#endOf(start.section)) : prefixStart(following.prefix)),
+        section: following === undefined ? start.section : start.section + 1,
+        rows: start.rows + rows,
+        bytes: start.bytes + plainBytes,
+        digest: addToDigest(this.#env, start.digest, chunk),
+      });
+    }
+    this.#draft = undefined;
+    this.#ready.push(chunk);
+    this.#advance();
   }
 }

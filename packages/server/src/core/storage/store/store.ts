@@ -1,13 +1,4 @@
-import {
-  assert,
-  type GroupId,
-  LEVEL_1,
-  type Level,
-  type ReplicaId,
-  ROW_CACHE_BYTES_MAX,
-  rulesAt,
-  type SlotRange,
-} from "../../base/index.ts";
+import { assert, type GroupId, type ReplicaId, ROW_CACHE_BYTES_MAX, type SlotRange } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env } from "../../env/index.ts";
 import { averageExpiryOf } from "./average-expiry.ts";
 import { RowCodec } from "./engine-format.ts";
@@ -18,7 +9,6 @@ import { createParts, type StoreParts } from "./parts.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import { PinnedRowsReader } from "./pinned-rows-reader.ts";
 import type { RowArena } from "./rows/row-arena.ts";
-import { ChunkVersion } from "./snapshot-format.ts";
 import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
 import { readStoreMetadata } from "./store-metadata.ts";
 import type {
@@ -218,11 +208,10 @@ class NodeStore implements Store {
 
   // --- snapshots
 
-  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void, level: Level = LEVEL_1): void {
+  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void {
     const source = this.#parts.keyspaces.require(keyspace);
-    const version = rulesAt(level).hasLz4Snapshots ? ChunkVersion.lz4 : ChunkVersion.deflate;
     this.#flushAndOpenEngineSnapshot(source, (snapshot) =>
-      done(new KeyspaceSnapshotReader(this.#parts, source, snapshot, this.#snapshotChunkBytes, version)),
+      done(new KeyspaceSnapshotReader(this.#parts, source, snapshot, this.#snapshotChunkBytes)),
     );
   }
 

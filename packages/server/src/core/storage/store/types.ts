@@ -6,7 +6,7 @@
  * - *System rows* hold a replica's metadata, such as its sessions and key counts. Clients cannot see them.
  * - An *event* is one call into core from outside, such as a completed disk write. Nothing else runs until it returns.
  */
-import type { GroupId, Index, Level, PrefixId, ReplicaId, SherdError, Slot, SlotRange } from "../../base/index.ts";
+import type { GroupId, Index, PrefixId, ReplicaId, SherdError, Slot, SlotRange } from "../../base/index.ts";
 import type { IndexRoot } from "./indexes/index-root.ts";
 import type { SegmentFile } from "./indexes/segment-file.ts";
 import type { KeyCursor, KeyRange } from "./key-range.ts";
@@ -368,7 +368,7 @@ export interface Store {
    * Flushes, and then opens a snapshot to send to another replica. `done` is not called if the keyspace is dropped
    * first. The chunks have the format of `level`, by default the one that all releases read.
    */
-  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void, level?: Level): void;
+  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
   /**
    * Flushes, and then keeps the flushed state of the keyspace readable while writes continue. This is the replica's
    * part of a cluster snapshot, which is a view of all shards at one point in time. The state is that of the next call

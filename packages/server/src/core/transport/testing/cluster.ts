@@ -49,7 +49,6 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
     hmac: (key, bytes) => createHmac("sha256", key).update(bytes).digest(),
     checksum: crc32,
     latin1: absent,
-    deflate: absent,
     inflate: absent,
     lz4: { compress: absent, decompress: absent },
     setTimer: absent,

@@ -206,16 +206,9 @@ test("the estimated cost of a write comes from the value lengths in memory", () 
   pair.write(command("set", "large", value), command("set", "small", "1"));
   pair.write(command("set", "other", "1"));
   const bytes = ({ spec, args }: Command, { machine } = pair.warm): number =>
-    estimatedCostOf(
-      spec,
-      SLOT,
-      args,
-      {
-        maxLengthOf: (at, key) => machine.keyspace.lengthOf(at, key) ?? LEVEL_2_VALUE_BYTES_MAX,
-        onValueMove: () => undefined,
-      },
-      machine.level,
-    );
+    estimatedCostOf(spec, SLOT, args, {
+      maxLengthOf: (at, key) => machine.keyspace.lengthOf(at, key) ?? LEVEL_2_VALUE_BYTES_MAX,
+    });
   expect(pair.warm.machine.keyspace.lengthOf(SLOT, latin1Bytes("none"))).toBe(0);
   expect(pair.cold.machine.keyspace.lengthOf(SLOT, latin1Bytes("large"))).toBeUndefined();
   expect(bytes(command("append", "large", "x"))).toBe(MIB);

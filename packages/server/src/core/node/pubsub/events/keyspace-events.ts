@@ -212,7 +212,7 @@ export class KeyspaceEvents implements EventSink {
   }
 
   #queuedBytes(to: NodeId): number {
-    return to === this.#deps.self ? 0 : this.#deps.links.queuedBytes(to, MessageTag.published);
+    return to === this.#deps.self ? 0 : this.#deps.links.queuedBytes(to, MessageTag.nodePublished);
   }
 
   #send(to: NodeId, bytes: Uint8Array): void {

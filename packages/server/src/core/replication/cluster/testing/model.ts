@@ -40,7 +40,6 @@ export class Model {
   /** Replicas that have received a snapshot. */
   made = 0;
   areMachinesStable = true;
-  listsIntactReplicas = true;
   readonly newNodes: Set<NodeId> = new Set();
   #version = 0;
 
@@ -110,7 +109,6 @@ export class Model {
       corrupt: this.damaged,
       areMachinesStable: this.areMachinesStable,
       newNodes: this.newNodes,
-      listsIntactReplicas: this.listsIntactReplicas,
       isUp,
       unreachableMs,
     });

@@ -131,7 +131,7 @@ export class TestCluster {
       get stateMachine() {
         return own.machine;
       },
-      requests: { submitWrite: (request: Request) => send(own.group, request) },
+      requests: { hasServedLevel: true, submitWrite: (request: Request) => send(own.group, request) },
     };
     this.#replica = replica;
     const now = (): number => this.clock.nowMs;

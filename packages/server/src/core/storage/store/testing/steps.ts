@@ -83,8 +83,8 @@ export class Owner implements KeyspaceOwner {
 }
 
 /** Returns all chunks of a snapshot of the keyspace's current state. */
-export function chunksOf(world: World, keyspace: Keyspace, level?: number): Uint8Array[] {
-  const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done, level));
+export function chunksOf(world: World, keyspace: Keyspace): Uint8Array[] {
+  const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
   const chunks = restOf(world, reader);
   reader.close();
   return chunks;

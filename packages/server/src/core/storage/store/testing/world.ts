@@ -1,4 +1,4 @@
-import { crc32, deflateRawSync, inflateRawSync } from "node:zlib";
+import { crc32, inflateRawSync } from "node:zlib";
 import { MemoryEngine, type MemoryImage } from "../../../../../../sim/src/engine/memory-engine.ts";
 import { lz4 } from "../../../../platform/leveldb/lz4.ts";
 import { latin1, latin1Bytes, type Slot, slot, withDatabaseNumber } from "../../../base/index.ts";
@@ -56,10 +56,6 @@ export class World {
       checksum: (bytes, seed) => crc32(bytes, seed),
       latin1,
       lz4,
-      deflate: (bytes, done) => {
-        const compressed = new Uint8Array(deflateRawSync(bytes));
-        this.schedule(() => done(compressed));
-      },
       setTimer: () => {
         throw new Error("the store sets no timers");
       },

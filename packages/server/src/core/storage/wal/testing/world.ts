@@ -83,9 +83,6 @@ export class World {
       },
       checksum: crc32,
       latin1,
-      deflate: () => {
-        throw new Error("the log does not compress");
-      },
       setTimer: (ms, done) => {
         const process = this.disk.incarnation;
         this.schedule(ms, () => process === this.disk.incarnation && done());

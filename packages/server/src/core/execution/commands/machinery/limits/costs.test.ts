@@ -1,10 +1,7 @@
 import { expect, test } from "vitest";
 import {
   LCS_CELL_WORK_BYTES,
-  LEVEL_2,
   LEVEL_2_VALUE_BYTES_MAX,
-  LEVEL_3,
-  LEVEL_NEWEST,
   latin1,
   latin1Bytes,
   PAGING,
@@ -46,30 +43,26 @@ test.each([
   ["append k x", 0],
 ])("%s can add %i bytes beyond its arguments", (line, bytes) => {
   const { spec, args } = parse(line);
-  expect(growthOf(spec, args, LEVEL_3)).toBe(bytes);
+  expect(growthOf(spec, args)).toBe(bytes);
 });
 
 test.each(["bf.madd k", "bf.insert k items"])("%s with many items is expensive, also in a transaction", (start) => {
   const command = parse(start + " x".repeat(300));
-  const lengths = { maxLengthOf: () => 0, onValueMove() {} };
+  const lengths = { maxLengthOf: () => 0 };
   const { expensiveWriteBytes } = ADMISSION_LIMITS;
-  expect(estimatedCostOf(command.spec, slot(0), command.args, lengths, LEVEL_NEWEST)).toBeGreaterThan(
-    expensiveWriteBytes,
-  );
-  expect(costsIn([command], LEVEL_NEWEST).work).toBeGreaterThan(expensiveWriteBytes);
+  expect(estimatedCostOf(command.spec, slot(0), command.args, lengths)).toBeGreaterThan(expensiveWriteBytes);
+  expect(costsIn([command]).work).toBeGreaterThan(expensiveWriteBytes);
 });
 
-test("from level 3 on, a write at a large offset adds one page", () => {
+test("a write at a large offset adds one page", () => {
   const command = parse("setbit k 8000000 1");
-  expect(growthOf(command.spec, command.args, LEVEL_2)).toBe(1_000_000);
-  expect(growthOf(command.spec, command.args, LEVEL_3)).toBe(PAGING.stringPageBytes);
-  expect(costsIn([command, command], LEVEL_2).work).toBeGreaterThan(2_000_000);
-  expect(costsIn([command, command], LEVEL_3).work).toBeLessThan(30_000);
+  expect(growthOf(command.spec, command.args)).toBe(PAGING.stringPageBytes);
+  expect(costsIn([command, command]).work).toBeLessThan(30_000);
 });
 
 test("the estimate of a transaction counts the values that its commands scan, but not those that they only return", () => {
   const work = (length: number, ...lines: string[]): number => {
-    const costs = costsIn(lines.map(parse), LEVEL_3);
+    const costs = costsIn(lines.map(parse));
     return workAtMost(costs, new Array<number>(costs.values.length).fill(length));
   };
   const views = ["get k", "getrange k 0 5", "mget a b"];

@@ -1,11 +1,4 @@
-import {
-  bytesEqual,
-  LEVEL_2_VALUE_BYTES_MAX,
-  type Level,
-  PAGING,
-  rulesAt,
-  WORK_PER_ARGUMENT_BYTES,
-} from "../../../../base/index.ts";
+import { bytesEqual, LEVEL_2_VALUE_BYTES_MAX, PAGING, WORK_PER_ARGUMENT_BYTES } from "../../../../base/index.ts";
 import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "../../types.ts";
 import { lastKeyIndex } from "../arguments/validate.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
@@ -14,23 +7,22 @@ import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
  * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key
  * add up, because each creates a new value.
  */
-export function growthOf(spec: CommandSpec, args: readonly Uint8Array[], level: Level): number {
-  if (spec.commandsIn !== undefined) return costsIn(spec.commandsIn(args), level).growth;
-  const growth = spec.cost.growth?.(args) ?? 0;
-  return rulesAt(level).hasLargeStrings ? growthInPages(growth) : Math.min(growth, LEVEL_2_VALUE_BYTES_MAX);
+export function growthOf(spec: CommandSpec, args: readonly Uint8Array[]): number {
+  if (spec.commandsIn !== undefined) return costsIn(spec.commandsIn(args)).growth;
+  return growthInPages(spec.cost.growth?.(args) ?? 0);
 }
 
-/** From level 3 on, a write at a large offset adds at most one page, because holes are not stored. */
+/** A write at a large offset adds at most one page, because holes are not stored. */
 const growthInPages = (growth: number): number => (growth > PAGING.editedRowBytesMax ? PAGING.stringPageBytes : growth);
 
-export function costsIn(commands: TransactionBody, level: Level): TransactionCosts {
+export function costsIn(commands: TransactionBody): TransactionCosts {
   if (commands.costs === undefined) {
     const costs = new CostAccumulator();
     for (const { spec, args } of commands) costs.add(spec, args);
     commands.costs = costs;
   }
   const { costs } = commands;
-  if (!rulesAt(level).hasLargeStrings || costs.growth === costs.pagedGrowth) return costs;
+  if (costs.growth === costs.pagedGrowth) return costs;
   return {
     ...costs,
     growth: costs.pagedGrowth,
@@ -40,7 +32,7 @@ export function costsIn(commands: TransactionBody, level: Level): TransactionCos
 }
 
 /** Returns true for a write that reads values and has a second key, such as COPY, RENAME or BITOP. */
-export function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   const { keys, flags } = spec;
   return lastKeyIndex(keys, args.length) >= keys.first && readsValues(spec, args) && flags.includes("write");
 }

@@ -2,21 +2,18 @@ import {
   LEVEL_1_TRANSACTION_WORK_MAX,
   LEVEL_2_COMMAND_VALUES_BYTES_MAX,
   LEVEL_2_VALUE_BYTES_MAX,
-  type Level,
   type Slot,
 } from "../../../../base/index.ts";
 import type { CommandSpec, TransactionBody } from "../../types.ts";
 import { lastKeyIndex } from "../arguments/validate.ts";
 import { valueKeyPositions } from "./costs.ts";
 import { estimatedRestoredBytes, RESTORE_OPCODE } from "./restore-limits.ts";
-import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
+import { costsIn, workAtMost } from "./transaction-costs.ts";
 
 /** Predicts the lengths of values in the future state to which a pending write will be applied. */
 export interface FutureLengths {
   /** Returns an upper bound on the length that the key's value will have then. */
   maxLengthOf(slot: Slot, key: Uint8Array): number;
-  /** Reports that the write may copy or move a value to another key. */
-  onValueMove(): void;
 }
 
 /**
@@ -30,9 +27,8 @@ export function estimatedCostOf(
   slot: Slot,
   args: readonly Uint8Array[],
   lengths: FutureLengths,
-  level: Level,
 ): number {
-  if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths, level);
+  if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths);
   if (spec.opcode === RESTORE_OPCODE) return estimatedRestoredBytes(args[2] as Uint8Array);
   // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
   if (spec.isOnCollection === true) return 0;
@@ -41,7 +37,6 @@ export function estimatedCostOf(
   let readBytes = 0;
   for (let at = values.first - 1, last = lastKeyIndex(values, args.length); at <= last; at += values.step)
     readBytes += lengths.maxLengthOf(slot, args[at] as Uint8Array);
-  if (movesValues(spec, args)) lengths.onValueMove();
   return Math.min(LEVEL_2_COMMAND_VALUES_BYTES_MAX, readBytes) + (spec.cost.workPerArgument ?? 0) * args.length;
 }
 
@@ -50,9 +45,8 @@ function costOfTransaction(
   slot: Slot,
   args: readonly Uint8Array[],
   lengths: FutureLengths,
-  level: Level,
 ): number {
-  const costs = costsIn(commands, level);
+  const costs = costsIn(commands);
   // No value can grow by more than the size of the encoded transaction plus the `growth` of its commands.
   const growth = (args[0] as Uint8Array).length + costs.growth;
   let readBytes = 0;
@@ -68,6 +62,5 @@ function costOfTransaction(
       longest.map((length) => Math.min(LEVEL_2_VALUE_BYTES_MAX, Math.max(length, least) + growth)),
     );
   const most = work(costs.moves ? readBytes : 0);
-  if (costs.moves) lengths.onValueMove();
   return Math.min(LEVEL_2_COMMAND_VALUES_BYTES_MAX, readBytes) + Math.min(LEVEL_1_TRANSACTION_WORK_MAX, most);
 }
