@@ -99,52 +99,6 @@ test("the index lists every page of the manual but the formats, which have their
   expect(unlisted.filter((path) => /^docs\/(?!formats\/|README)/.test(path))).toEqual([]);
 });
 
-test("the pages and sections that released versions refer to still exist", () => {
-  const released = [
-    "formats/snapshot.md",
-    "formats/store.md",
-    "guide/backup.md",
-    "guide/guarantees.md#transactions-on-a-shared-connection",
-    "guide/install.md",
-    "guide/runbook.md#a-copy-is-slow-or-begins-again",
-    "guide/runbook.md#a-link-is-broken-relayed-or-unstable",
-    "guide/runbook.md#one-failure-would-cost-a-quorum",
-    "guide/runbook.md#requests-are-slow-or-stuck",
-    "guide/security.md",
-    "guide/sizing.md#how-many-shards",
-    "guide/standby.md",
-    "operations.md#a-damaged-node",
-    "run/backup.md#doubtful-times",
-    "run/configuration.md",
-    "run/connect.md",
-    "run/data.md",
-    "run/failed-commands.md",
-    "run/install.md#the-preset",
-    "run/kubernetes.md#restoring",
-    "run/machines.md",
-    "run/migrate.md",
-    "run/object-storage.md",
-    "run/operations.md#a-damaged-node",
-    "run/operations.md#a-lost-node",
-    "run/operations.md#corrupt-data",
-    "run/operations.md#volume-snapshots",
-    "run/recovery.md",
-    "run/security.md",
-    "run/upgrade.md",
-    "run/verify.md",
-    "run/watch.md",
-    "security.md",
-    "use/clients.md#the-mode-of-the-resp-port",
-    "use/commands.md",
-    "use/limits.md",
-  ];
-  const missing = released.filter((target) => {
-    const [page, anchor] = target.split("#");
-    return isBroken({ to: join(root, "docs", `${page}`), anchor });
-  });
-  expect(missing).toEqual([]);
-});
-
 test("`npm run suites` describes every long suite", () => {
   const listing = execFileSync(process.execPath, [join(root, "scripts/list-suites.mjs")], { encoding: "utf8" });
   const suites = readdirSync(join(root, "test/long")).filter((name) => name.endsWith(".test.ts"));

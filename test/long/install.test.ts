@@ -17,7 +17,6 @@ const TOOLS = [...COMPILERS, "@types/node@20.19.43", "jest@30.5.2", "ioredis@6.0
 
 const BOTH_BUILDS = `
   const assert = require("node:assert");
-  for (const name of ["sherd/core/node", "sherd/platform/leveldb"]) import(name);
   for (const name of ["sherd", "sherd/client", "@sherd/client", "@sherd/client/protocol"]) import(name).then((esm) => {
     const cjs = require(name);
     assert.deepEqual(Object.keys(cjs).sort(), Object.keys(esm));

@@ -119,7 +119,7 @@ interface Cluster {
   readonly labels: string;
   /** The prefix of its addresses. */
   readonly network: string;
-  /** The ids that its nodes report. A node before 0.8.0 reports none. */
+  /** The ids that its nodes report. */
   readonly ids: readonly [a: string, b: string];
 }
 
@@ -130,7 +130,7 @@ const inJob = (name: string, network: string, ...ids: Cluster["ids"]): Cluster =
   network,
   ids,
 });
-const copy = (name: string, labels: string, id = ONE): Cluster => ({ name, labels, network: "10.0", ids: [id, id] });
+const copy = (name: string, labels: string): Cluster => ({ name, labels, network: "10.0", ids: [ONE, ONE] });
 
 /** In each pair, the nodes have the same names. */
 const PAIRS: Readonly<Record<string, readonly [Cluster, Cluster]>> = {
@@ -143,11 +143,6 @@ const PAIRS: Readonly<Record<string, readonly [Cluster, Cluster]>> = {
     copy("east/prod/db/11111111", 'job="db",app="sherd",namespace="prod",cluster="east"'),
     copy("west/prod/db/11111111", 'job="db",app="sherd",namespace="prod",cluster="west"'),
   ],
-  "two namespaces without ids": [
-    copy("prod/db", 'job="db",app="sherd",namespace="prod"', ""),
-    copy("staging/db", 'job="db",app="sherd",namespace="staging"', ""),
-  ],
-  "one job, while one is being upgraded": [inJob("sherd", "10.1", "", ONE), inJob("sherd/22222222", "10.2", TWO, TWO)],
 };
 
 function seriesOf({ labels, network, ids }: Cluster, [a, b]: readonly [Series?, Series?] = []) {
@@ -159,7 +154,7 @@ function seriesOf({ labels, network, ids }: Cluster, [a, b]: readonly [Series?, 
     Object.entries<Series[string]>({ up: 1, sherd_info: 1, ...own }).flatMap(([series, value]) => {
       if (value === null) return [];
       const [name, given] = series.split(/[{}]/);
-      const info = name === "sherd_info" && `node="${"ab"[at]}"${ids[at] && `,cluster_id="${ids[at]}"`}`;
+      const info = name === "sherd_info" && `node="${"ab"[at]}",cluster_id="${ids[at]}"`;
       const all = [labels, `instance="${network}.0.${at}"`, given, info].filter(Boolean).join();
       return { series: `${name}{${all}}`, values: typeof value === "number" ? `${value}+0x${MINUTES}` : value };
     }),

@@ -35,7 +35,6 @@ const settingsFile = async (...values: readonly string[]): Promise<string | unde
 test.for([
   ["image.tag=0.10.0", "/servingz"],
   ["settings.closeWhenCutOff=true", "/servingz"],
-  ["image.tag=0.5.0", "/readyz"],
   ["settings.stopWaitSeconds=0", "/readyz"],
 ] as const)("with %s, the chart's readiness probe is %s", async ([value, path], { skip }) => {
   if (!hasHelm) skip(NO_HELM);
@@ -145,15 +144,6 @@ test("a volume that was created without a preset accepts the cluster file of the
   if (!hasHelm) skip(NO_HELM);
   const [old, { clusterFile }] = [await chartDeployment("image.tag=0.10.0"), await chartDeployment()];
   expect(presetVariantsOf(clusterFile).map(clusterIdOf)).toContain(clusterIdOf(old.clusterFile));
-});
-
-test("pods of the 0.6.0 chart get a cluster file without the preset", async ({ skip }) => {
-  if (!hasHelm) skip(NO_HELM);
-  const all = await renderAll(...SECURE, "bootstrap.preset=redis");
-  const old = all.find(({ kind, metadata }) => kind === "ConfigMap" && metadata.name === "db-sherd");
-  const file: unknown = JSON.parse(`${old?.data?.["cluster.json"]}`);
-  expect(file).toEqual({ cluster: CLUSTER_ID, nodes: expect.any(Array), replicas: 3, shards: 5 });
-  expect(old?.data?.["sherd.yaml"]).toContain("peerTlsCert");
 });
 
 test("the schema rejects wrong types, and accepts the loose ones of earlier values files", async ({ skip }) => {
@@ -370,16 +360,6 @@ test("proxies are not put in front of a cluster that shows itself as one", async
   expect(await pod.check("sync", [...old, "bootstrap.preset=redis"], [])).toMatchObject({ code: 0 });
   const oldImage = new JobPod(env, { "--version": "echo 0.10.0" });
   expect(await oldImage.check("upgrade", old, [])).toEqual(refusal("need an image of 0.11.0"));
-});
-
-test("without Helm's lookup, the settings of 0.6.0's pods cannot change", async ({ skip }) => {
-  if (!hasHelm) skip(NO_HELM);
-  const [pod, same] = [podWithMember("db-sherd-2"), ["bootstrap.preset=cluster"]];
-  const changed = [...same, "settings.logLevel=warn"];
-  await pod.mount("live/legacy", same);
-  expect(await pod.check("sync", undefined, changed)).toEqual(refusal("pods of the 0.6.0 chart"));
-  expect(await pod.check("sync", undefined, same)).toEqual(PASSED);
-  expect(await pod.check("upgrade", undefined, changed)).toEqual(PASSED);
 });
 
 test("a pod that may be joining is not deleted, unlike a removed or an unscheduled one", async ({ skip }) => {

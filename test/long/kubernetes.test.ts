@@ -1,6 +1,6 @@
 /**
- * On a real Kubernetes with five hosts, the manual's commands, refused changes, a restore, an upgrade from 0.6.0 and
- * the proxy's sidecar lose no write (needs root, Debian, cgroup v1, iproute2, nftables and micromamba).
+ * On a real Kubernetes with five hosts, the manual's commands, refused changes, a restore, an upgrade from the last
+ * release and the proxy's sidecar lose no write (needs root, Debian, cgroup v1, iproute2, nftables and micromamba).
  *
  * With SHERD_KUBE_LAB=running, the tests use a lab that is already up and has the images (see `beforeAll`).
  */
@@ -11,13 +11,13 @@ import type { ClusterStatus } from "../../packages/server/src/status/status-summ
 import { LAB_MS_MAX, lab, labMissing, ROOT } from "../harness/kubernetes/lab.ts";
 import { manual, manualBlocks } from "../harness/kubernetes/manual.ts";
 import { Site } from "../harness/kubernetes/site.ts";
-import { releasedSherd } from "../harness/released.ts";
+import { LAST_RELEASE, releasedSherd } from "../harness/released.ts";
 
 const missing = await labMissing();
 if (missing !== undefined) console.warn(`The Kubernetes tests are not run: ${missing}.`);
 const ownsLab = process.env["SHERD_KUBE_LAB"] !== "running";
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
-const oldTree = async (): Promise<string> => join(await releasedSherd("0.6.0"), "../../../..");
+const oldTree = async (): Promise<string> => join(await releasedSherd(), "../../../..");
 
 const UPGRADE = "h upgrade db deploy/helm/sherd --reuse-values";
 const SHERD = "k exec db-sherd-0 -c sherd -- sherd";
@@ -50,7 +50,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
   beforeAll(async () => {
     if (!ownsLab) return;
     await lab("quick", ROOT, `sherd:${version}`);
-    await lab("quick", await oldTree(), "sherd:0.6.0");
+    await lab("quick", await oldTree(), `sherd:${LAST_RELEASE}`);
     await lab("up");
   }, 2 * LAB_MS_MAX);
   afterAll(async () => {
@@ -184,7 +184,7 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     expect(await site.refused("h rollback db 1")).toContain("That revision restores a backup");
   });
 
-  test("a release of 0.6.0 is upgraded and keeps its shape, while an old pod restarts", async (context) => {
+  test("the last release is upgraded and keeps its shape, while an old pod restarts", async (context) => {
     const { expect } = context;
     const site = await Site.create(context, BACKUPS);
     await site.createClaims("backups", "archive");
@@ -200,10 +200,9 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
       await site.must(`${partition(3)}\n${upgrade} --set settings.logLevel=info`);
       await site.must(`k delete pod db-sherd-0; k wait --for create pod/db-sherd-0
         k wait --for condition=Ready pod/db-sherd-0 --timeout 90s`);
-      expect(await site.must(`${SHERD} --version`)).toContain("0.6.0");
+      expect(await site.must(`${SHERD} --version`)).toContain(LAST_RELEASE);
       await site.must(`${SHERD} wait --ready; ${partition(0)}\n${rest.join("\n")}`);
       expect(await site.must(`${SHERD} --version`)).toContain(version);
-      expect(await site.must(`${UPGRADE} > /dev/null; k get configmap -o name`)).not.toMatch(/db-sherd$/m);
       expect(await site.must("k exec db-sherd-0 -- cat /etc/sherd/cluster.json")).toContain('"shards": 5');
       expect(await site.must("k get deployments -o name")).not.toContain("proxy");
       await archived(site);

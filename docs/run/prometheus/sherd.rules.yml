@@ -14,16 +14,10 @@ groups:
             or on (job, namespace, cluster, instance) (sherd:node:id and on (job, namespace, cluster, instance) (up or last_over_time(sherd_info[15m])))
           )
       # Gives each target the label `sherd_cluster`, such as prod/db-sherd-nodes/5712bdbe. Every rule that combines nodes joins it.
-      # Nodes before 0.8.0 report no id. A cluster that has such a member goes without its id, so that an upgrade does not split it.
       - record: sherd:node:cluster
         expr: >-
           group by (job, namespace, cluster, instance, node, sherd_cluster) (label_replace(label_join(label_replace(
-            sherd:node:id unless on (job, namespace, cluster, cluster_id) (
-              label_replace(last_over_time(sherd_peer_up[15m]) * on (job, namespace, cluster, instance) group_left (cluster_id) sherd:node:id, "node", "$1", "peer", "(.*)")
-              and on (job, namespace, cluster, node) sherd:node:id{cluster_id=""}
-              unless on (job, namespace, cluster, cluster_id, node) sherd:node:id
-            )
-            or on (job, namespace, cluster, instance) group without (cluster_id) (sherd:node:id),
+            sherd:node:id,
             "id", "$1", "cluster_id", "(.{8}).*"),
             "sherd_cluster", "/", "cluster", "namespace", "job", "id"),
             "sherd_cluster", "$1", "sherd_cluster", "/*(.*?)/?"))

@@ -1,5 +1,5 @@
 // Runs before an upgrade, a rollback or a sync of Argo CD, and fails if the change would harm the running cluster.
-// /target has the revision that is to be applied, and /live has the ConfigMaps of the present one.
+// /target has the revision that is to be applied, and /live has the ConfigMap of the present one.
 const { readFileSync } = require("node:fs");
 const { checkMembers } = require("./members.cjs");
 const { rotatePassword } = require("./password.cjs");
@@ -9,14 +9,9 @@ const SHARDS_DEFAULT = 5;
 
 const isRollback = process.argv[2] === "rollback";
 const target = JSON.parse(readFileSync(mounted("target/release.json"), "utf8"));
-/** A release of the 0.6.0 chart has no such file. */
+/** The file is missing before the installation. */
 const live = JSON.parse(readIfExists(mounted("live/current/release.json")) ?? "{}");
 const { name, namespace } = target;
-/**
- * Helm never upgrades to revision 1, so this comes from `helm template`, as with Argo CD. The templates could then look
- * nothing up, and the change may be a rollback.
- */
-const isFromTemplate = !isRollback && target.revision === 1;
 
 /** Calls `action` with a connection that has the present or the previous password. */
 async function signedIn(action) {
@@ -34,15 +29,6 @@ async function signedIn(action) {
 function checkSettings() {
   const { status, stderr } = sherd(["config", "node", "--config", mounted("target/sherd.yaml"), "--name", `${name}-0`]);
   if (status !== 0) throw new Error(`The nodes would not start with these settings.\n${stderr}`);
-}
-
-/** Only Helm can keep the ConfigMap of the 0.6.0 chart as it is. */
-function checkLegacySettings() {
-  if (!isFromTemplate || live.name !== undefined) return;
-  const read = (path) => readIfExists(mounted(path))?.replaceAll('"', "").trim();
-  if (read("live/legacy/sherd.yaml") === read("target/sherd.yaml")) return;
-  throw new Error(`The pods of the 0.6.0 chart would get the changed settings when they restart.
-Replace that chart without changing settings, tls or insecure, and change them after the rollout.`);
 }
 
 /** The numbers of shards with which a volume may have been created for a node to accept this file. */
@@ -147,14 +133,12 @@ If \`helm history\` shows it as pending-rollback, which blocks upgrades, roll ba
 main(async () => {
   try {
     checkSettings();
-    const file =
-      readIfExists(mounted("live/current/cluster.json")) ?? readIfExists(mounted("live/legacy/cluster.json"));
+    const file = readIfExists(mounted("live/current/cluster.json"));
     // Argo CD runs this hook before the installation too.
     if (file === undefined) return;
     await checkRestore();
     await checkRestoreEnd();
     checkBootstrap(JSON.parse(file));
-    checkLegacySettings();
     await checkProxy(JSON.parse(file));
     await checkMembers(live, target);
     await rotatePassword(live, target);

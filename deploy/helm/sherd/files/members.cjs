@@ -16,7 +16,7 @@ const EVENTS_MAX = 1_000;
 
 const podOf = (record) => record.name.split(".")[0];
 
-/** Returns a record for each pod that has an address, also for those that `kubectl scale` or the 0.6.0 chart has added. */
+/** Returns a record for each pod that has an address, also for those that `kubectl scale` has added. */
 const listPods = ({ domain }) =>
   resolveSrv(`_peer._tcp.${domain}.`).catch((error) => {
     if (error.code === "ENOTFOUND" || error.code === "ENODATA") return [];
@@ -68,7 +68,7 @@ Then repeat the change. Once those pods are gone and \`sherd status\` does not l
 async function checkMembers(live, target) {
   const { name, namespace, replicaCount } = target;
   const isDropped = (pod) => pod.startsWith(`${name}-`) && Number(pod.slice(name.length + 1)) >= replicaCount;
-  const planned = Array.from({ length: live.replicaCount ?? 0 }, (_, at) => `${name}-${at}`);
+  const planned = Array.from({ length: live.replicaCount }, (_, at) => `${name}-${at}`);
   let records = await listPods(target);
   const dropped = [...planned, ...records.map(podOf)].filter(isDropped);
   if (dropped.length === 0) return;

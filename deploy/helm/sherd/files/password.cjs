@@ -8,7 +8,7 @@ const { SHERD_PASSWORD: current, PREVIOUS_PASSWORD: previous, REVOKED_PASSWORD: 
 async function rotatePassword(live, target) {
   if (current === undefined) return;
   const { secret, key, previousSecret, revokedSecret } = target.auth;
-  const before = live.auth?.secret ? live.auth : { secret, key, previousSecret: "", revokedSecret: "" };
+  const before = live.auth.secret ? live.auth : { secret, key, previousSecret: "", revokedSecret: "" };
   const isChanged = Object.keys(before).some((field) => target.auth[field] && before[field] !== target.auth[field]);
   if (revoked === current)
     throw new Error(`${revokedSecret} has the same password as ${secret}, so it cannot be revoked.`);
@@ -24,7 +24,7 @@ async function rotatePassword(live, target) {
         throw new Error(`The cluster does not accept the password in ${secret}${previousSecret ? `, nor one in ${previousSecret}` : ""}, so backups would fail.
 Upgrade with auth.previousSecret set to a Secret that has a working password. The cluster then accepts both.`);
       } else return;
-    } else if (!live.auth?.secret && (await connection.signIn(randomUUID())) && (await connection.hasStoredUsers())) {
+    } else if (!live.auth.secret && (await connection.signIn(randomUUID())) && (await connection.hasStoredUsers())) {
       // The cluster has had no password, and the pods would ignore the one that they now get.
       await connection.changeUser(`#${hashOf(current)}`);
     }

@@ -4,7 +4,7 @@
 {{- define "sherd.installedFile" -}}
 {{- $root := first . -}}
 {{- $name := include "sherd.fullname" $root -}}
-{{- $config := or (lookup "v1" "ConfigMap" $root.Release.Namespace (print $name "-cluster")) (lookup "v1" "ConfigMap" $root.Release.Namespace $name) -}}
+{{- $config := lookup "v1" "ConfigMap" $root.Release.Namespace (print $name "-cluster") -}}
 {{- dig "data" (last .) "" $config -}}
 {{- end -}}
 

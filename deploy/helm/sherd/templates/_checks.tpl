@@ -39,9 +39,6 @@
 {{- if not (has (.Values.bootstrap.preset | default "") (list "" "redis" "cluster")) -}}
 {{- fail "bootstrap.preset must be redis or cluster." -}}
 {{- end -}}
-{{- if and (eq (toString .Values.bootstrap.preset) "redis") (regexMatch "^v?0[.][1-6]([.-]|$)" (toString .Values.image.tag)) -}}
-{{- fail "bootstrap.preset needs an image of 0.7.0 or newer." -}}
-{{- end -}}
 {{- with .Values.bootstrap.until -}}
 {{- if ne . (dateInZone "2006-01-02T15:04:05Z" (toDate "2006-01-02T15:04:05Z07:00" .) "UTC") -}}
 {{- fail "bootstrap.until must be a time in UTC, such as 2027-01-12T10:00:00Z." -}}

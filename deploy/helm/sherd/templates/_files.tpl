@@ -1,8 +1,6 @@
-{{/* The cluster file. The arguments are the chart's context, and whether the file is for pods of the 0.6.0 chart. */}}
+{{/* The cluster file. */}}
 {{- define "sherd.clusterFile" -}}
-{{- $isLegacy := last . -}}
-{{- with first . -}}
-{{- $preset := ternary "" (include "sherd.preset" .) $isLegacy -}}
+{{- $preset := include "sherd.preset" . -}}
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
 
@@ -18,14 +16,13 @@
 {{- end -}}
 {{- $_ := set $cluster "nodes" $nodes -}}
 {{- with $preset }}{{ $_ := set $cluster "preset" . }}{{ end -}}
-{{- if not (or $isLegacy (include "sherd.isOldImage" .)) -}}
+{{- if not (include "sherd.isOldImage" .) -}}
 {{- $_ := set $cluster "begun" true -}}
 {{- with include "sherd.bootstrapUntil" . }}{{ $_ := set $cluster "bootstrapUntil" . }}{{ end -}}
 {{- else if .Values.bootstrap.done -}}
 {{- $_ := set $cluster "begun" true -}}
 {{- end -}}
 {{- toPrettyJson $cluster -}}
-{{- end -}}
 {{- end -}}
 
 {{/* The nodes' configuration file. */}}

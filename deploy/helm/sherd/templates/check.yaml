@@ -3,7 +3,7 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $scripts := include "sherd.scripts" (list . "check.cjs" "members.cjs" "password.cjs") | fromJson -}}
 {{- $release := set (include "sherd.release" . | fromJson) "revision" .Release.Revision -}}
-{{- $target := dict "release.json" (toJson $release) "sherd.yaml" (include "sherd.settings" .) "cluster.json" (include "sherd.clusterFile" (list . false)) -}}
+{{- $target := dict "release.json" (toJson $release) "sherd.yaml" (include "sherd.settings" .) "cluster.json" (include "sherd.clusterFile" .) -}}
 {{- /* A Job is immutable, and `helm template | kubectl apply` leaves it behind, so other values give it another name. */ -}}
 {{- $hash := list .Values $scripts .Chart.Version | toJson | sha256sum | trunc 6 -}}
 {{- range $action := list "upgrade" "rollback" }}
@@ -48,15 +48,12 @@ spec:
           volumeMounts:
             - { name: target, mountPath: /target, readOnly: true }
             - { name: current, mountPath: /live/current, readOnly: true }
-            - { name: legacy, mountPath: /live/legacy, readOnly: true }
             {{- include "sherd.jobMounts" . | nindent 12 }}
       volumes:
         - name: target
           {{- include "sherd.podFiles" (keys $target) | nindent 10 }}
         - name: current
           configMap: { name: {{ $name }}-cluster, optional: true }
-        - name: legacy
-          configMap: { name: {{ $name }}, optional: true }
         {{- include "sherd.jobVolumes" (list . $scripts) | nindent 8 }}
 {{- end }}
 {{- end }}

@@ -6,5 +6,5 @@ metadata:
   name: {{ include "sherd.fullname" . }}-cluster
   {{- include "sherd.metadata" (dict "root" .) | nindent 2 }}
 data:
-  cluster.json: | {{- include "sherd.clusterFile" (list . false) | nindent 4 }}
+  cluster.json: | {{- include "sherd.clusterFile" . | nindent 4 }}
   release.json: | {{- include "sherd.release" . | nindent 4 }}

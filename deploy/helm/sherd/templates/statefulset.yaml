@@ -137,10 +137,9 @@ spec:
             # A node that hangs ignores SIGTERM, and must not get the pod's long grace period.
             terminationGracePeriodSeconds: 60
           # The Service keeps a pod while some shards are down. The delayed stop protects the quorums, by the stricter /readyz.
-          # That path is the probe if the delay is off, or if the image is too old for /servingz.
-          {{- $isLenient := and (gt $stopWait 0) (not (regexMatch "^v?0[.][1-5]([.-]|$)" (toString .Values.image.tag))) }}
+          # That path is the probe if the delay is off.
           readinessProbe:
-            {{- include "sherd.probe" (list . (ternary "/servingz" "/readyz" $isLenient) "http") | nindent 12 }}
+            {{- include "sherd.probe" (list . (ternary "/servingz" "/readyz" (gt $stopWait 0)) "http") | nindent 12 }}
             periodSeconds: 3
             timeoutSeconds: 5
             failureThreshold: 3
