@@ -21,7 +21,7 @@ import { fileURLToPath } from "node:url";
 import { RespError } from "@sherd/client";
 import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX, REQUEST_LIMITS } from "../../packages/server/src/core/base/index.ts";
+import { KEY_BYTES_MAX, MIB, REQUEST_LIMITS } from "../../packages/server/src/core/base/index.ts";
 import { SEGMENT_HEADER_BYTES } from "../../packages/server/src/core/storage/wal/format.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
@@ -258,7 +258,7 @@ test("an oversized key or value gets a clear error and nothing else; the largest
   expect(await connections.call(bytes("k"), ["EXISTS", "k"])).toBe(0);
 
   expect(await set("k".repeat(KEY_BYTES_MAX), bytes("v"))).toBe("OK");
-  const largest = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX).fill(7);
+  const largest = new Uint8Array(8 * MIB).fill(7);
   expect(await set("k", largest)).toBe("OK");
   const back = (await connections.call(bytes("k"), ["GET", "k"])) as Uint8Array;
   expect(back.length).toBe(largest.length);

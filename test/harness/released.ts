@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "./external-programs.ts";
 
-/** The commit and the format level of each release (docs/formats/README.md). Each supports a rolling upgrade. */
+/** The releases whose data `test/freeze` records (docs/formats/README.md). Tests build only the last one. */
 const HISTORY = {
   "0.1.0": { commit: "8043f34", level: 1 },
   "0.2.0": { commit: "e6fd413f", level: 2 },
@@ -12,24 +12,22 @@ const HISTORY = {
   "0.5.0": { commit: "646d9a7e", level: 5 },
   "0.6.0": { commit: "4d88427a", level: 6 },
   "0.7.0": { commit: "e0600e5e", level: 7 },
-  "0.8.0": { commit: "9a9572e8", level: 8 },
   "0.9.0": { commit: "b06a292b", level: 8 },
   "0.10.0": { commit: "e37532b9", level: 9 },
 } as const;
 export type Release = keyof typeof HISTORY;
-export const RELEASES = Object.keys(HISTORY) as readonly Release[];
-export const LAST_RELEASE = RELEASES.at(-1) as Release;
+export const LAST_RELEASE = Object.keys(HISTORY).at(-1) as Release;
 export const levelOf = (release: Release): number => HISTORY[release].level;
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const INSTALL = 'import("./scripts/prepare.mjs").then(({ prepare }) => prepare())';
 
-/** Returns whether the git history contains the releases. A shallow clone, which is common in CI, does not. */
+/** Returns whether the git history contains the last release. A shallow clone, which is common in CI, does not. */
 export async function historyHasRelease(): Promise<boolean> {
-  return (await run("git", ["cat-file", "-e", `${HISTORY["0.1.0"].commit}^{commit}`], { cwd: ROOT })).code === 0;
+  return (await run("git", ["cat-file", "-e", `${HISTORY[LAST_RELEASE].commit}^{commit}`], { cwd: ROOT })).code === 0;
 }
 
 /** Returns the path of a release's `sherd` executable. The first call builds it from the git history and caches it. */
-export async function releasedSherd(release: Release = "0.1.0"): Promise<string> {
+export async function releasedSherd(release: Release = LAST_RELEASE): Promise<string> {
   const cache = join(ROOT, "node_modules", ".cache", `sherd-${release}`);
   const program = join("packages", "server", "bin", "sherd.cjs");
   if (existsSync(cache)) return join(cache, program);

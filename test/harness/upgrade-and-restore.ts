@@ -11,7 +11,7 @@ import { Counters } from "./counters.ts";
 import { newDirectory } from "./directory.ts";
 import { writeEveryType } from "./every-type.ts";
 import { run } from "./external-programs.ts";
-import { levelOf, type Release, releasedSherd } from "./released.ts";
+import { LAST_RELEASE, levelOf, releasedSherd } from "./released.ts";
 import { expectEqualReplicas } from "./verify.ts";
 
 const DATABASES = [0, 5];
@@ -47,9 +47,9 @@ function follow(program: string, cluster: TestCluster) {
   return { directory, archiver, archive: new TestArchive(cluster, directory) };
 }
 
-/** Upgrades a cluster of the release under load, and restores its backups and archives from before and after. */
-export async function expectUpgradeAndRestore(release: Release): Promise<void> {
-  const released = await releasedSherd(release);
+/** Upgrades a cluster of the last release under load, and restores its backups and archives from before and after. */
+export async function expectUpgradeAndRestore(): Promise<void> {
+  const released = await releasedSherd();
   const upgraded = new Set<string>();
   const cluster = await TestCluster.start({ shards: 2, cli: (name) => (upgraded.has(name) ? undefined : released) });
   // One archiver is replaced before the nodes, as the manual says. The other keeps running the old release.
@@ -92,7 +92,7 @@ export async function expectUpgradeAndRestore(release: Release): Promise<void> {
   const after = await backUp(SHERD_CLI, cluster);
   expect(after.contents).toMatchObject(before.contents);
   await archive.caughtUp();
-  const raisesLevel = isOlderLevel(levelOf(release));
+  const raisesLevel = isOlderLevel(levelOf(LAST_RELEASE));
   if (raisesLevel) {
     const refused = await restoreWithOld(forgotten.directory);
     expect(refused.code).toBe(2);

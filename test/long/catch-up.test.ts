@@ -1,6 +1,5 @@
 /** A node that has missed more than the WAL keeps catches up from a snapshot. */
 import { expect, test } from "vitest";
-import { LEVEL_2_VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { LOG_RETAINED_BYTES_MAX } from "../../packages/server/src/core/storage/wal/limits.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
@@ -16,7 +15,6 @@ test("a node that was down while the others truncated their logs catches up by s
   // Write more than the other nodes retain in their logs for a node that is down. Overwriting a few keys keeps the
   // snapshot small.
   const value = new Uint8Array(4 * MIB);
-  expect(value.length).toBeLessThan(LEVEL_2_VALUE_BYTES_MAX);
   const keys = keysOfShards(cluster.file, 2);
   const rounds = Math.ceil((LOG_RETAINED_BYTES_MAX * 1.5) / value.length / keys.length);
   for (let round = 0; round < rounds; round += 1) {

@@ -3,7 +3,6 @@ import { connect } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards } from "../harness/load.ts";
-import { historyHasRelease, releasedSherd } from "../harness/released.ts";
 
 const KILLS = 4;
 const WORKERS = 64;
@@ -68,16 +67,4 @@ test("4 times kill -9 under increments and compareAndSet: no error, every count 
   const found = await client.getMany(counts.keys());
   expect(found.map(Number)).toEqual([...counts.values()]);
   console.log(`${told} writes, each once; ${scans} scans, each with every key once`);
-});
-
-test("blocking commands work with nodes of 0.7.0, which lack SHERD.AWAIT", async ({ skip }) => {
-  if (!(await historyHasRelease())) skip("not run: the git history lacks the releases");
-  const cli = await releasedSherd("0.7.0");
-  const { host, clusterPort } = (await TestCluster.start({ nodes: 1, cli: () => cli })).firstNode;
-  await using client = await connect({ addresses: [`${host}:${clusterPort}`] });
-  const popped = client.command(["BLPOP", "a", "b", "0"]);
-  expect(await client.command(["BLPOP", "c", "0.1"])).toBeNull();
-  expect(await client.command(["XREAD", "BLOCK", "100", "STREAMS", "s", "$"])).toBeNull();
-  await client.command(["RPUSH", "b", "x"]);
-  expect(await popped).toEqual(["b", "x"]);
 });

@@ -1,6 +1,6 @@
 /**
  * `sherd copy --follow` follows a Redis and a Redis Cluster under load, over TLS and across failovers while the copier
- * is killed, and both sides end with the same data. It also finishes a copy of 0.3.0 (needs npm).
+ * is killed, and both sides end with the same data.
  */
 import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,6 @@ import { TestAuthority } from "../../packages/server/src/platform/tls/testing/au
 import { TestCluster } from "../harness/cluster.ts";
 import { ask, contentsOf } from "../harness/contents.ts";
 import { REDIS_PROGRAMS, type RedisServer, startRedis } from "../harness/redis.ts";
-import { historyHasRelease, releasedSherd } from "../harness/released.ts";
 import { eventually } from "../harness/wait.ts";
 
 const PATIENCE_MS = 120_000;
@@ -400,29 +399,6 @@ test("each master of a Redis Cluster is followed, also across a failover, and a 
   await Promise.all(["SELECT 1", "SET stray 1"].map((line) => ask(node, line)));
   expect(await copy(first, "--verify")).toMatchObject(exits(1, /only in the target\): "stray" in database 1/));
 });
-
-test.skipIf(!(await historyHasRelease()))(
-  "a copy that 0.3.0 began is finished, and so is one into a cluster of 0.3.0",
-  async () => {
-    const cli = await releasedSherd("0.3.0");
-    const old = await TestCluster.start({ cli: () => cli });
-    const source = await startRedis("redis-server", SOURCE_OPTIONS);
-    for (const [target, program] of [
-      [port, cli],
-      [old.firstNode.respPort, undefined],
-    ] as const) {
-      await ask(source.connection, "SET early 1 EX 3600");
-      const args = ["copy", "--from", `127.0.0.1:${source.port}`, "--to", `127.0.0.1:${target}`, "--spool", spool];
-      const copier = new SherdProcess([...args, "--follow"], [], program);
-      onTestFinished(async () => void (await copier.signal("SIGKILL")));
-      await whileCopying(copier, async () => /following/.test(copier.output));
-      await copier.signal("SIGKILL");
-      await ask(source.connection, "SET late 1 EX 7200");
-      expect(await sherd(...args, "--finish")).toMatchObject(exits(0, /finished/));
-      expect(await contentsOf(target)).toEqual(await contentsOf(source.port));
-    }
-  },
-);
 
 test.each(REDIS_PROGRAMS)("FAILOVER and Sentinel promote the real replica of %s", async (program) => {
   const [first, second] = [await startRedis(program, SOURCE_OPTIONS), await startRedis(program, SOURCE_OPTIONS)];

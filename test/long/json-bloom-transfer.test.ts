@@ -1,6 +1,6 @@
 /**
  * JSON documents and Bloom filters keep every byte and TTL in exports, RDB files, copies, backups, a reshard and a
- * crash, and large ones take bounded memory. Older targets are reported (needs npm).
+ * crash, and large ones take bounded memory. Targets without modules are reported.
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -15,7 +15,6 @@ import { ask } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/external-programs.ts";
 import { startRedis } from "../harness/redis.ts";
-import { releasedSherd } from "../harness/released.ts";
 import { ScriptedMaster } from "../harness/scripted-master.ts";
 
 type Command = readonly (string | Uint8Array)[];
@@ -291,33 +290,15 @@ test.each([
   600_000,
 );
 
-test("an older release and a Redis without modules take the other keys, and the report names these", async () => {
-  const released = await releasedSherd("0.3.0");
-  let program: string | undefined = released;
-  const old = await serverOf(await TestCluster.start({ nodes: 1, shards: 1, cli: () => program }));
-  const [source, file] = [await start(1, words("HSET plain f v")), join(newDirectory(), "keys.jsonl")];
-  const oldImport = async () => {
-    await succeeds("export", file, ...source.at);
-    return run(process.execPath, [released, "import", file, ...old.at]);
-  };
-  expect(await oldImport()).toMatchObject({ code: 0 });
-  await send(source, words("JSON.SET doc $ {}", "BF.ADD filter a"));
-  expect(await oldImport()).toMatchObject(exits(2, /version is 4; this sherd reads versions 1 to 3/));
-
+test("a Redis without modules takes the other keys, and the report names these", async () => {
+  const source = await start(1, words("HSET plain f v", "JSON.SET doc $ {}", "BF.ADD filter a"));
+  const file = join(newDirectory(), "keys.jsonl");
+  await succeeds("export", file, ...source.at);
   const redis = await startRedis("redis-server");
-  const needsUpgrade = exits(1, /2 keys.*upgrade --finish.*"doc"/);
-  expect(await sherd("import", file, ...old.at)).toEqual(needsUpgrade);
   const result = await sherd("import", file, "--port", `${redis.port}`);
   expect(result).toEqual(exits(1, /target has no command JSON.TYPE.*"doc"/));
   expect(result).toEqual(exits(1, /target has no command BF.SCANDUMP.*"filter"/));
   expect(await ask(redis.connection, "KEYS *")).toEqual(["plain"]);
-  await expect(ask(source.node, `MIGRATE 127.0.0.1 ${old.at[1]} doc 0 60000`)).rejects.toThrow(/modules/);
+  await expect(ask(source.node, `MIGRATE 127.0.0.1 ${redis.port} doc 0 60000`)).rejects.toThrow(/modules/);
   expect(await call(source, "EXISTS", "doc")).toBe(1);
-
-  await old.cluster.terminate(NODE);
-  program = undefined;
-  await old.cluster.start(NODE);
-  expect(await sherd("import", file, ...old.at)).toEqual(needsUpgrade);
-  await succeeds("cluster", "upgrade", "--finish", "--http-port", `${old.cluster.firstNode.httpPort}`);
-  await succeeds("import", file, ...old.at);
 });

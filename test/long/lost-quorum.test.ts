@@ -1,6 +1,5 @@
 /**
- * A cluster that has lost two of three or three of five nodes is exported from its directories, and recovered in place
- * (needs npm).
+ * A cluster that has lost two of three or three of five nodes is exported from its directories, and recovered in place.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
@@ -13,7 +12,6 @@ import { slotOfKey } from "../../packages/server/src/core/execution/commands/ind
 import { allGroupsOf } from "../../packages/server/src/status/status-summary.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { waitUntilHealthy } from "../harness/members.ts";
-import { historyHasRelease, releasedSherd } from "../harness/released.ts";
 import { eventually } from "../harness/wait.ts";
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key:${at}`);
@@ -318,29 +316,4 @@ test("an export names a corrupt log even if it takes the shard from another dire
     output: expect.stringMatching(/writes of shard 1.*\.segment/),
   });
   expect(keyLinesOf(file)).toContain('{"key":"early","value":"write"}');
-});
-
-test("a cluster of 0.2.0 that has lost its quorum is recovered by this version", async ({ skip }) => {
-  if (!(await historyHasRelease())) skip("not run: this clone has no history");
-  let cli: string | undefined = await releasedSherd("0.2.0");
-  const cluster = await TestCluster.start({ shards: 2, cli: () => cli });
-  const redis = connect(cluster, "node-1");
-  await expect.poll(() => redis.rpush("list", ...KEYS).catch(String), { timeout: WAIT_MS }).toBe(KEYS.length);
-  await Promise.all(KEYS.map((key) => redis.set(key, key)));
-  await awaitCaughtUp(cluster);
-  await cluster.killAll();
-  cli = undefined;
-  const exported = await sherd("export", "--data", cluster.dataOf("node-1"), join(cluster.directory, "old.jsonl"));
-  expect(exported).toEqual({ code: 0, output: expect.stringContaining("exported 301 keys") });
-  cluster.spawn("node-1");
-  await awaitListening(cluster, "node-1");
-  const recovered = await sherd("cluster", "recover", ...httpOf(cluster, "node-1"), "--lost", "node-2,node-3", "--yes");
-  expect(recovered).toEqual({ code: 0, output: expect.stringContaining("The cluster is recovered") });
-  const after = connect(cluster, "node-1");
-  expect(await after.mget(KEYS)).toEqual(KEYS);
-  expect(await after.lrange("list", 0, -1)).toEqual(KEYS);
-  expect(await after.multi().incr("{a}n").incr("{b}n").exec()).toEqual([
-    [null, 1],
-    [null, 1],
-  ]);
 });

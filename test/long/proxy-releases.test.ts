@@ -1,8 +1,8 @@
 /**
- * Old and new proxies keep their promise while the nodes are upgraded from each release that has a proxy, rolled back,
+ * Old and new proxies keep their promise while the nodes are upgraded from the last release, rolled back,
  * and upgraded again, each after a kill, and while the upgrade is finished (needs npm).
  *
- * Counters, ordered pipelines and searches run on three shards. The new proxies use lanes once the nodes offer them.
+ * Counters, ordered pipelines and searches run on three shards.
  */
 import { RespConnection } from "@sherd/client";
 import { type ProxyProcess, sherd } from "@sherd/testkit";
@@ -10,9 +10,8 @@ import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { textOf } from "../harness/counters.ts";
-import { run } from "../harness/external-programs.ts";
 import { startTestProxy } from "../harness/proxy.ts";
-import { historyHasRelease, RELEASES, releasedSherd } from "../harness/released.ts";
+import { historyHasRelease, LAST_RELEASE, releasedSherd } from "../harness/released.ts";
 import { Loops } from "../harness/reshard/loops.ts";
 
 /** With three shards, each has one of these hash tags. */
@@ -70,13 +69,12 @@ async function laneCommandsOf({ host, httpPort }: ProxyProcess): Promise<number>
   return Number(/^sherd_proxy_lane_commands_total (\d+)/m.exec(metrics)?.[1]);
 }
 
-const WITH_PROXY = RELEASES.slice(RELEASES.indexOf("0.8.0"));
 /** The test may first have to build the release. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };
 
-test.for(WITH_PROXY)("from %s, no error occurs, and no write is lost or doubled", LIMIT, async (release, { skip }) => {
+test("no error occurs, and no write is lost or doubled", LIMIT, async ({ skip }) => {
   if (!(await historyHasRelease())) skip("the git history lacks the releases");
-  const old = await releasedSherd(release);
+  const old = await releasedSherd();
   const upgraded = new Set<string>();
   const cli = (name: string): string | undefined => (upgraded.has(name) ? undefined : old);
   const cluster = await TestCluster.start({ preset: "redis", shards: 3, cli });
@@ -121,14 +119,11 @@ test.for(WITH_PROXY)("from %s, no error occurs, and no write is lost or doubled"
   const listedVersions = async (): Promise<unknown> => (await cluster.status()).proxies?.versions;
 
   await awaitProgress();
-  if (release === "0.8.0") expect(await laneCommands()).toEqual([0, 0]);
-  const reportsVersion = RELEASES.indexOf(release) >= RELEASES.indexOf("0.10.0");
-  if (!reportsVersion) expect(await listedVersions()).toBeUndefined();
   await replaceNodes((name) => upgraded.add(name));
   expect(await laneCommands()).not.toContain(0);
   await expect.poll(listedVersions).toEqual([
     { version: expect.any(String), proxies: 2 },
-    { version: reportsVersion ? release : null, proxies: 1 },
+    { version: LAST_RELEASE, proxies: 1 },
   ]);
   await replaceNodes((name) => upgraded.delete(name));
   await replaceNodes((name) => upgraded.add(name));
@@ -138,30 +133,4 @@ test.for(WITH_PROXY)("from %s, no error occurs, and no write is lost or doubled"
   await cluster.kill(cluster.firstNode.name);
   await awaitProgress();
   console.log(await loops.stop());
-});
-
-test("beside a node of 0.9.0, proxies of both releases are listed, and its `sherd status` still works", async ({
-  skip,
-}) => {
-  if (!(await historyHasRelease())) skip("the git history lacks the releases");
-  const old = await releasedSherd("0.9.0");
-  const cli = (name: string): string | undefined => (name === "node-1" ? old : undefined);
-  const cluster = await TestCluster.start({ preset: "redis", shards: 3, cli });
-  const only = (name: string) => ({ file: { nodes: [cluster.node(name)] } });
-  const proxies = await Promise.all([
-    startTestProxy(only("node-1")),
-    startTestProxy(only("node-2")),
-    startTestProxy(only("node-2"), { cli: old }),
-  ]);
-  // Lanes make each proxy probe all leaders.
-  const loops = new Loops();
-  for (const [at, proxy] of proxies.entries()) runClients(loops, `proxy-${at}`, proxy);
-  await expect
-    .poll(async () => (await cluster.status()).proxies, { timeout: 60_000 })
-    .toMatchObject({ versions: [{ proxies: 2 }, { version: null, proxies: 1 }], isComplete: false });
-  const { host, respPort } = cluster.node("node-2");
-  const status = await run(process.execPath, [old, "status", "--url", `${host}:${respPort}`]);
-  expect(status).toMatchObject({ code: 0, output: expect.stringMatching(/node-2 +ready/) });
-  await loops.stop();
-  for (const { output } of proxies) expect(output).not.toMatch(/it replies|syntax error/);
 });

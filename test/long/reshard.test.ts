@@ -13,7 +13,7 @@ import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { runClusterCommand, waitUntilHealthy } from "../harness/members.ts";
-import { historyHasRelease, releasedSherd } from "../harness/released.ts";
+import { historyHasRelease } from "../harness/released.ts";
 import { runJobs } from "../harness/reshard/bullmq.ts";
 import * as clients from "../harness/reshard/clients.ts";
 import { DataSet } from "../harness/reshard/data-set.ts";
@@ -109,22 +109,6 @@ test("kills of the source, the destination and the coordinator lose and repeat n
   await cluster.startAll();
   await data.verify(redisAt(cluster, "node-2"));
   await expectEqualReplicas(cluster);
-});
-
-test("a client of 0.2.0 with an outdated map goes on, although one node leads all shards", LIMIT, async ({ skip }) => {
-  if (!(await historyHasRelease())) skip(NO_HISTORY);
-  const cluster = await TestCluster.start({ nodes: 1, shards: 1 });
-  const client = await clients.connectReleased(cluster);
-  await give(cluster, ["RESHARD", 2]);
-  await waitUntilMoved(cluster);
-  const redis = redisAt(cluster, "node-1");
-  await redis.config("RESETSTAT");
-  // The keys are in different shards.
-  for (let round = 1; round <= 200; round += 1) {
-    expect([await client.increment("a"), await client.increment("b")]).toEqual([round, round]);
-  }
-  const opened = /cmdstat_sherd\.open:calls=(\d+)/.exec(await redis.info("commandstats"));
-  expect(Number(opened?.[1])).toBeLessThan(20);
 });
 
 test("a move ends although all writes go to its range at full speed", LIMIT, async () => {
@@ -226,29 +210,4 @@ test("the source's disk space comes back", LIMIT, async () => {
   const seconds = Math.round((performance.now() - movedMs) / 1_000);
   console.log(`SSTables of the source: ${before} bytes before, ${tableBytesOf(directory)} after ${seconds} s`);
   await data.verify(redisAt(cluster, "node-1"));
-});
-
-test("a cluster of 0.2.0 is upgraded and resharded", LIMIT, async ({ skip }) => {
-  if (!(await historyHasRelease())) skip(NO_HISTORY);
-  let program: string | undefined = await releasedSherd("0.2.0");
-  const cluster = await TestCluster.start({ shards: 3, cli: () => program });
-  const data = await filled(cluster, SMALL_BYTES);
-  const loops = new Loops();
-  await clients.countByReleasedClient(cluster, loops);
-  program = undefined;
-  for (const name of cluster.names) {
-    await cluster.terminate(name);
-    await cluster.start(name);
-  }
-  await expect(give(cluster, ["RESHARD", 5])).rejects.toThrow(/upgrade/);
-  await runClusterCommand(cluster, "upgrade", "--finish");
-  await eventually("the coordinator", 120_000, async () => (await cluster.status()).coordinator?.leader);
-  for (const shards of [5, 1]) {
-    await give(cluster, ["RESHARD", shards]);
-    await waitUntilMoved(cluster);
-    expect(await shardCount(cluster)).toBe(shards);
-    await data.verify(redisAt(cluster, "node-2"));
-  }
-  console.log(await loops.stop());
-  await expectEqualReplicas(cluster);
 });

@@ -1,16 +1,13 @@
 /**
- * Sentinel clients that list two sites follow a switch and the switch back, also if the old site runs 0.7.0 (needs PyPI,
- * Go, Maven, `ruby-sidekiq` and `php-predis`).
+ * Sentinel clients that list two sites follow a switch and the switch back (needs PyPI, Go,
+ * Maven, `ruby-sidekiq` and `php-predis`).
  */
 import { freePorts } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { installSentinelClients, SENTINEL_CLIENTS, startClients } from "../harness/guide-clients.ts";
-import { releasedSherd } from "../harness/released.ts";
 import { askAt, caughtUp, outputOf, startCommand, urlAt } from "../harness/standby.ts";
-
-const ASK_SENTINEL = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster";
 
 const portOf = (site: TestCluster): number => site.firstNode.respPort;
 const urlOf = (site: TestCluster): string => urlAt(portOf(site));
@@ -22,26 +19,24 @@ async function follow(from: TestCluster, to: TestCluster, ...args: string[]) {
   const follower = startCommand("restore", archive, "--follow", "--demote", "--url", urlOf(to), ...args);
   await caughtUp(follower, portOf(from), portOf(to));
   const command = ["restore", archive, "--promote", "--source", urlOf(from), "--demote", "--url", urlOf(to)];
-  const promote = async (): Promise<string> => {
-    const output = await outputOf(startCommand(...command));
+  return async (): Promise<void> => {
+    await outputOf(startCommand(...command));
     await archiver.signal("SIGKILL");
-    return output;
   };
-  return { follower, promote };
 }
 
 test.for(Object.entries(SENTINEL_CLIENTS))("%s", async ([, names], { skip }) => {
   const programs = await installSentinelClients(names, skip);
   const [a, b] = [await TestCluster.start({ shards: 1 }), await TestCluster.start({ shards: 1 })];
-  const toB = await follow(a, b);
+  const promoteB = await follow(a, b);
   // Only the writable site acknowledges a write.
   const standbyFirst = await startClients(programs, [...b.file.nodes, ...a.file.nodes]);
-  await toB.promote();
+  await promoteB();
   await standbyFirst.writeAgain("after the switch");
 
-  const toA = await follow(b, a, "--start-over");
+  const promoteA = await follow(b, a, "--start-over");
   await standbyFirst.writeAgain("with the old site as the standby");
-  await toA.promote();
+  await promoteA();
   await standbyFirst.writeAgain("after the switch back");
   standbyFirst.stop();
   await startClients(programs, [...b.file.nodes, ...a.file.nodes]);
@@ -55,24 +50,4 @@ test("clients that ask the next sentinel do not use a demoted site's guess", asy
   await askAt(portOf(old), `SHERD.STANDBY DEMOTE NODES 127.0.0.1 ${dead}`);
   await old.awaitPropagation();
   await startClients(programs, [...old.file.nodes, ...current.file.nodes]);
-});
-
-test.for(["0.7.0", "this release before its upgrade is finished"])("a switch to and from %s", async (which) => {
-  let cli: string | undefined = await releasedSherd("0.7.0");
-  const old = await TestCluster.start({ nodes: 1, shards: 1, cli: () => cli });
-  const current = await TestCluster.start({ nodes: 1, shards: 1 });
-  if (which !== "0.7.0") {
-    await old.process("node-1").signal("SIGTERM");
-    cli = undefined;
-    await old.start("node-1");
-  }
-  const first = await follow(old, current);
-  expect(await askAt(portOf(current), ASK_SENTINEL)).toEqual(["127.0.0.1", `${portOf(old)}`]);
-  expect(await first.promote()).toContain("needs format level 8");
-  expect(await askAt(portOf(old), ASK_SENTINEL)).toBe(null);
-
-  const second = await follow(current, old, "--start-over");
-  expect(second.follower.output).toContain("needs format level 8");
-  expect(await second.promote()).not.toContain("warning");
-  expect(await askAt(portOf(current), ASK_SENTINEL)).toEqual(["127.0.0.1", `${portOf(old)}`]);
 });

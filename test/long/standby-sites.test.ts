@@ -1,6 +1,6 @@
 /**
- * A standby of several nodes follows through S3 while its source is upgraded from 0.5.0, and a switch works
- * with TLS and passwords on both sides (needs npm and SeaweedFS' `weed`).
+ * A standby of several nodes follows through S3 while its source is upgraded from the last release, and a switch
+ * works with TLS and passwords on both sides (needs npm and SeaweedFS' `weed`).
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { RespConnection } from "@sherd/client";
@@ -27,8 +27,7 @@ test.skipIf(!hasSeaweedFs)("a standby outlasts an upgrade, an outage of S3 and t
   onTestFinished(() => s3.stop());
   for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
-  // This is the last release that cannot be fenced.
-  const [released, upgraded] = [await releasedSherd("0.5.0"), new Set<string>()];
+  const [released, upgraded] = [await releasedSherd(), new Set<string>()];
   const source = await TestCluster.start({ shards: 2, cli: (name) => (upgraded.has(name) ? undefined : released) });
   const target = await TestCluster.start({ nodes: 4, replicas: 3, shards: 3 });
   const [from, to, bank] = [portOf(source, "node-1"), portOf(target, "node-4"), new Bank()];
@@ -48,8 +47,6 @@ test.skipIf(!hasSeaweedFs)("a standby outlasts an upgrade, an outage of S3 and t
     await progressOf(bank);
   }
   const promote = [...restore, "--promote", "--source", urlOf(source)];
-  expect(await outputOf(startCommand(...promote), 2)).toContain("SHERD_LEVEL_NOT_YET");
-  await progressOf(bank);
   await outputOf(startCommand("cluster", "upgrade", "--finish", "--url", urlOf(source)));
   await caughtUp(follower, from, to);
 

@@ -3,10 +3,9 @@
  * restored (needs npm).
  */
 import { test } from "vitest";
-import { LAST_RELEASE } from "../harness/released.ts";
 import { expectUpgradeAndRestore } from "../harness/upgrade-and-restore.ts";
 
 // CI runs this test, so it fails in a clone without history, where the other upgrade tests are skipped.
 test("the last release is upgraded under load, and the backups and archives from before and after it are restored", async () => {
-  await expectUpgradeAndRestore(LAST_RELEASE);
+  await expectUpgradeAndRestore();
 });

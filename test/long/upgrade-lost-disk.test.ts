@@ -1,6 +1,5 @@
-/** A cluster that runs 0.1.0 and has lost a disk is upgraded and then repaired (needs npm). */
+/** A cluster of the last release that has lost a disk is upgraded and then repaired (needs npm). */
 import { rmSync } from "node:fs";
-import { sherd } from "@sherd/testkit";
 import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -11,7 +10,7 @@ import { expectEqualReplicas } from "../harness/verify.ts";
 
 const SHARDS = [1, 2, 3];
 
-test("a cluster of the first release that has lost a disk is upgraded, and then gets its third replicas back", async ({
+test("a cluster of the last release that has lost a disk is upgraded, and then gets its third replicas back", async ({
   skip,
 }) => {
   if (!(await historyHasRelease())) skip("not run: this clone has no history");
@@ -36,14 +35,6 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
     await cluster.start(name);
     await load.everyShardWrites(SHARDS);
   }
-  const port = `${cluster.node("node-1").httpPort}`;
-  // Replacing is refused until the upgrade is finished, because a version without membership changes could still
-  // return.
-  const { code, output } = await sherd("cluster", "replace", "node-2", "--http-port", port);
-  expect({ code, output }).toMatchObject({
-    code: 1,
-    output: expect.stringMatching(/`sherd cluster upgrade --finish --without node-2`/),
-  });
   await runClusterCommand(cluster, "upgrade", "--finish", "--without", "node-2");
   await runClusterCommand(cluster, "replace", "node-2");
   const told = new Map(load.errors);

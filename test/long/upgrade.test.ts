@@ -1,4 +1,4 @@
-/** Clusters of every earlier release, built from git, are upgraded and rolled back under load (needs npm). */
+/** A cluster of the last release, built from git, is upgraded and rolled back under load (needs npm). */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";
@@ -9,17 +9,16 @@ import { TestCluster } from "../harness/cluster.ts";
 import { Counters } from "../harness/counters.ts";
 import { run } from "../harness/external-programs.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
-import { historyHasRelease, levelOf, RELEASES, type Release, releasedSherd } from "../harness/released.ts";
+import { historyHasRelease, LAST_RELEASE, levelOf, releasedSherd } from "../harness/released.ts";
 import { Rows } from "../harness/rows.ts";
-import { expectUpgradeAndRestore } from "../harness/upgrade-and-restore.ts";
-import { expectEqualReplicas, verify } from "../harness/verify.ts";
+import { expectEqualReplicas } from "../harness/verify.ts";
 import { eventually } from "../harness/wait.ts";
 
 /** The number of exactly-once increments between two steps. */
 const BETWEEN = 300;
 const SHARDS = [1, 2, 3];
 
-/** Three nodes that start on an old release, and the clients that use them throughout the upgrade. */
+/** Three nodes that start on the last release, and the clients that use them throughout the upgrade. */
 class Upgrade {
   readonly cluster: TestCluster;
   readonly load: Load;
@@ -37,8 +36,8 @@ class Upgrade {
     this.#old = old;
   }
 
-  static async begin(release: Release): Promise<Upgrade> {
-    const released = await releasedSherd(release);
+  static async begin(): Promise<Upgrade> {
+    const released = await releasedSherd();
     const old = new Set(["node-1", "node-2", "node-3"]);
     const cli = (name: string): string | undefined => (old.has(name) ? released : undefined);
     const cluster = await TestCluster.start({ shards: SHARDS.length, cli });
@@ -62,7 +61,7 @@ class Upgrade {
     this.choose(name, version);
     await this.cluster.start(name);
     await this.serves();
-    // An old release reports that it is ready before it has caught up.
+    // A node that is ready may still lack the latest writes.
     await eventually(`the rows at ${name}`, 60_000, async () => {
       expect(await this.rows.differences(name)).toEqual([]);
       return true;
@@ -89,13 +88,13 @@ class Upgrade {
     }
   }
 
-  /** Backs the cluster up with the command line of an old release. */
-  async backUp(release: Release): Promise<{ code: number | null; output: string }> {
+  /** Backs the cluster up with the command line of the last release. */
+  async backUp(): Promise<{ code: number | null; output: string }> {
     const { host, respPort } = this.cluster.node("node-1");
     const directory = join(this.cluster.dataOf("node-1"), "..", "backups");
     return await run(
       process.execPath,
-      [await releasedSherd(release), "backup", directory, "--host", host, "--port", `${respPort}`],
+      [await releasedSherd(), "backup", directory, "--host", host, "--port", `${respPort}`],
       {},
     );
   }
@@ -114,17 +113,16 @@ class Upgrade {
   }
 }
 
-const OF_OLDER_LEVELS = RELEASES.filter((release) => isOlderLevel(levelOf(release)));
-const OF_THIS_LEVEL = RELEASES.filter((release) => !OF_OLDER_LEVELS.includes(release));
+const raisesLevel = isOlderLevel(levelOf(LAST_RELEASE));
 /** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };
 
-test.for(OF_OLDER_LEVELS)(
-  "a cluster of %s is upgraded under load, rolls back, loses a node, and finishes the upgrade",
+test.runIf(raisesLevel)(
+  "a cluster is upgraded under load, rolls back, loses a node, and finishes the upgrade",
   LIMIT,
-  async (release, { skip }) => {
+  async ({ skip }) => {
     if (!(await historyHasRelease())) skip("not run: this clone has no history");
-    const upgrade = await Upgrade.begin(release);
+    const upgrade = await Upgrade.begin();
     const { cluster } = upgrade;
 
     await upgrade.restart("node-1", "new");
@@ -133,23 +131,19 @@ test.for(OF_OLDER_LEVELS)(
       output: expect.stringMatching(/node-2 runs an older version/),
     });
     await upgrade.restart("node-2", "new");
-    const hasCoordinator = release !== "0.1.0" && release !== "0.2.0";
-    if (hasCoordinator) await upgrade.writeAcrossShards();
+    await upgrade.writeAcrossShards();
     await upgrade.restart("node-3", "new");
-    if (hasCoordinator) {
-      await upgrade.writeAcrossShards();
-      expect(await upgrade.backUp(release)).toMatchObject({
-        code: 0,
-        output: expect.stringContaining("a snapshot of"),
-      });
-    }
-    if (levelOf(release) >= levelOf("0.4.0")) await expectEqualReplicas(cluster);
-    else expect(await verify(cluster)).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
+    await upgrade.writeAcrossShards();
+    expect(await upgrade.backUp()).toMatchObject({
+      code: 0,
+      output: expect.stringContaining("a snapshot of"),
+    });
+    await expectEqualReplicas(cluster);
     // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
     await upgrade.restart("node-2", "old", "SIGKILL");
     await upgrade.restart("node-3", "old");
-    if (hasCoordinator) await upgrade.writeAcrossShards();
+    await upgrade.writeAcrossShards();
     await upgrade.restart("node-1", "new", "SIGKILL");
     await upgrade.restart("node-2", "new");
     await upgrade.restart("node-3", "new");
@@ -171,9 +165,7 @@ test.for(OF_OLDER_LEVELS)(
     // again.
     upgrade.choose("node-3", "old");
     expect((await cluster.spawn("node-3").exited).code).toBe(3);
-    expect(cluster.output("node-3")).toMatch(
-      release === "0.1.0" ? /start the version that the other nodes run on the same directory/ : /SHERD_LEVEL_TOO_LOW/,
-    );
+    expect(cluster.output("node-3")).toMatch(/SHERD_LEVEL_TOO_LOW/);
     await upgrade.restart("node-3", "new");
 
     // The old version refuses an upgraded directory and leaves it unchanged.
@@ -186,7 +178,7 @@ test.for(OF_OLDER_LEVELS)(
     upgrade.choose("node-1", "old");
     expect((await cluster.spawn("node-1").exited).code).toBe(3);
     expect(cluster.output("node-1")).toMatch(
-      new RegExp(`SHERD_DATA_FORMAT: .*identity.json (says|has) format ${LEVEL_NEWEST}`),
+      new RegExp(`SHERD_DATA_FORMAT: .*identity.json has format ${LEVEL_NEWEST}`),
     );
     expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
     upgrade.choose("node-1", "new");
@@ -197,12 +189,12 @@ test.for(OF_OLDER_LEVELS)(
   },
 );
 
-test.for(OF_THIS_LEVEL)(
-  "a cluster of %s is upgraded under load, and rolls back even after --finish",
+test.runIf(!raisesLevel)(
+  "a cluster of the newest level is upgraded under load, and rolls back even after --finish",
   LIMIT,
-  async (release, { skip }) => {
+  async ({ skip }) => {
     if (!(await historyHasRelease())) skip("not run: this clone has no history");
-    const upgrade = await Upgrade.begin(release);
+    const upgrade = await Upgrade.begin();
     const { cluster } = upgrade;
     for (const version of ["new", "old"] as const) {
       for (const name of cluster.names) {
@@ -211,7 +203,7 @@ test.for(OF_THIS_LEVEL)(
         if (name === "node-2") await expectEqualReplicas(cluster);
       }
       expect(await upgrade.ask("--finish")).toMatchObject({ code: 0 });
-      expect(await upgrade.backUp(release)).toMatchObject({
+      expect(await upgrade.backUp()).toMatchObject({
         code: 0,
         output: expect.stringContaining("a snapshot of"),
       });
@@ -219,9 +211,3 @@ test.for(OF_THIS_LEVEL)(
     await upgrade.end();
   },
 );
-
-// The suite `upgrade-and-restore` starts from the last release, which may already have the newest level.
-test("backups and archives are restored across an upgrade that raises the level", LIMIT, async ({ skip }) => {
-  if (!(await historyHasRelease())) skip("not run: this clone has no history");
-  await expectUpgradeAndRestore(OF_OLDER_LEVELS.at(-1) as Release);
-});

@@ -108,14 +108,10 @@ async function connectWith(
   return client;
 }
 
-export async function connectReleased(cluster: TestCluster): Promise<currentClient.Client<string>> {
-  const path = join(await releasedSherd("0.2.0"), "../../../client/dist/index.js");
-  return await connectWith((await import(pathToFileURL(path).href)) as typeof currentClient, cluster);
-}
-
 export async function countByReleasedClient(cluster: TestCluster, loops: Loops): Promise<void> {
-  const client = await connectReleased(cluster);
-  count(cluster, loops, "client 0.2.0", (key) => client.increment(key));
+  const path = join(await releasedSherd(), "../../../client/dist/index.js");
+  const client = await connectWith((await import(pathToFileURL(path).href)) as typeof currentClient, cluster);
+  count(cluster, loops, "released client", (key) => client.increment(key));
 }
 
 /** Counts, and runs transactions on two keys each. This client retries them, and they must take effect once. */

@@ -11,7 +11,7 @@ import { type CheckPlan, checkData, type Difference, OwnKeys, runCheck } from ".
 import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
-import { freshSeed, integerIn, parsePort, parseSeed } from "./options/options.ts";
+import { freshSeed, integerIn, parseSeed } from "./options/options.ts";
 
 /** Bounds memory: the reference model is kept in this process and takes about 300 bytes per key. */
 const ITERATIONS_MAX = 10_000_000;

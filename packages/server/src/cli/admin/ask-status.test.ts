@@ -9,7 +9,7 @@ import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
 import { startHttp } from "../../front/http/index.ts";
 import { bootstrapPlan } from "../../planning/plan.ts";
 import { clusterMapToJson } from "../../planning/plan-json.ts";
-import { type NodeReport, summarize } from "../../status/status-summary.ts";
+import { summarize } from "../../status/status-summary.ts";
 import { fileWith, statusOf } from "../../status/testing/status-replies.ts";
 import { askCluster } from "./ask-status.ts";
 
