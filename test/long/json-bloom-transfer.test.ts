@@ -13,7 +13,6 @@ import { TestArchive } from "../harness/archive.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
-import { run } from "../harness/external-programs.ts";
 import { startRedis } from "../harness/redis.ts";
 import { ScriptedMaster } from "../harness/scripted-master.ts";
 

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { runClusterCommand, waitUntilHealthy } from "../harness/members.ts";
+import { waitUntilHealthy } from "../harness/members.ts";
 import { historyHasRelease } from "../harness/released.ts";
 import { runJobs } from "../harness/reshard/bullmq.ts";
 import * as clients from "../harness/reshard/clients.ts";

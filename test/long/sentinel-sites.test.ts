@@ -3,7 +3,7 @@
  * Maven, `ruby-sidekiq` and `php-predis`).
  */
 import { freePorts } from "@sherd/testkit";
-import { expect, test } from "vitest";
+import { test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { installSentinelClients, SENTINEL_CLIENTS, startClients } from "../harness/guide-clients.ts";

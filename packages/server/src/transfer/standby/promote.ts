@@ -70,7 +70,7 @@ class Promotion {
   }
 
   async #attempt(): Promise<Promoted> {
-    const { source, objects, retry, demotes, monitor } = this.#job;
+    const { source, objects, retry, demotes } = this.#job;
     const found = await this.#check();
     if (objects === undefined) return this.#release(await this.#claimAsItIs(found));
     if (source === undefined) return this.#release(await this.#claimAfterLoss(found, objects));

@@ -1,4 +1,4 @@
-import { databaseSetOf, describeDatabases, type Level } from "../../../core/base/index.ts";
+import { databaseSetOf, describeDatabases } from "../../../core/base/index.ts";
 import type { IndexEntry } from "../indexes/index-definition.ts";
 
 /** What an export holds besides keys. */
