@@ -125,6 +125,10 @@ test.each([
   );
 });
 
+test("an empty file is rejected", () => {
+  expect(refusal(() => parseClusterFile("", "a.json")).detail).toBe("a.json:1:1: invalid JSON: the file is empty.");
+});
+
 test("an invalid value is reported with its line and any invisible character", () => {
   const text = formatClusterFile(parse(three)).replace('"10.0.0.2"', '"10.0.0.2\u00a0"');
   expect(refusal(() => parseClusterFile(text, "cluster.json")).detail).toMatch(

@@ -18,6 +18,10 @@ export class YamlText {
     // JSON allows duplicate keys, and the last one wins. Its schema refuses unquoted text, such as a comment.
     const options = language === "JSON" ? { schema: "json", uniqueKeys: false } : {};
     this.document = parseDocument(text, { ...options, lineCounter: this.#lines, prettyErrors: false });
+    if (language === "JSON" && text.trim() === "") {
+      this.problems = [`${this.place(0)}: invalid JSON: the file is empty`];
+      return;
+    }
     // Only the first error is reported, because later ones usually follow from it.
     this.problems = faultsOf(this.document)
       .slice(0, 1)

@@ -98,7 +98,9 @@ test("headers and scripts are read as they were written", () => {
 test.each([
   ["hello", "it is not JSON"],
   ["[", "each line must be one whole object"],
-  ["\u001b[32m{}", "\\u001b[32m"],
+  ["\u001b[32m{}", "its character 1 is U+001B"],
+  ["\ufeff{}", "its character 1 is U+FEFF"],
+  ['{"keys":1,}', "it is not JSON (at position 10)"],
   ['{"format":"sherd-export","version":"2"}', '"version" is "2", but must be a number without quotes'],
   ["[1]", "it is not a JSON object"],
   ['{"name":"x"}', 'it has none of "format", "key"'],
@@ -129,4 +131,8 @@ test.each(["9007199254740991", "9007199254740992", "9223372036854775807"])("the 
   const text = `{"key":"k","type":"hash","value":["a","1","b","2"],"expiresAtMs":${ms},"fieldsExpireAtMs":[${ms},0]}`;
   const { expiresAtMs, items } = parseLine(text) as KeyLine;
   expect([expiresAtMs, ...items.map(fieldExpiryOf)]).toEqual([EXPIRES_AT_MS_MAX, EXPIRES_AT_MS_MAX, 0]);
+});
+
+test("a syntax error does not quote the line", () => {
+  expect(() => parseLine('{"user":"a","rules":>s3cret}', checkBytes)).toThrow(/^it is not JSON$/);
 });

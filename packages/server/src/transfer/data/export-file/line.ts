@@ -1,7 +1,7 @@
 import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX } from "../../../core/base/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
 import { NAME_BYTES_MAX } from "../../../core/search/index.ts";
-import { escapeUnprintable } from "../../../remote/types.ts";
+import { hiddenDifferenceOf } from "../../../platform/invisible-characters.ts";
 import type { Origin } from "../extras/extras.ts";
 import type { IndexEntry } from "../indexes/index-definition.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
@@ -140,9 +140,10 @@ export function parseLine(text: string, decode: Decode = decodeBytes): Line {
   );
 }
 
+/** The parser's message quotes a part of the line, which may have a password, so only its position is used. */
 function describeSyntaxError(text: string, { message }: Error): string {
-  // The parser's message quotes a part of the line.
-  const problem = `it is not JSON (${escapeUnprintable(message)})`;
+  const why = hiddenDifferenceOf(text.charAt(0).replace(/[ \t]/, "")) ?? /at position \d+/.exec(message)?.[0];
+  const problem = why === undefined ? "it is not JSON" : `it is not JSON (${why})`;
   return /^\s*\{.*\}\s*$/s.test(text) ? problem : `${problem}; each line must be one whole object, from { to }`;
 }
 
