@@ -169,7 +169,7 @@ test("a client that does not read, or has not logged in, holds up nobody", () =>
 });
 
 test.each([
-  ["a node of 0.8.0", undefined],
+  ["a node that refuses the cancellation", undefined],
   ["a user who has lost the command", "ACL SETUSER app -incr"],
   ["a changed password", "ACL SETUSER app resetpass >new"],
 ])("a write that has timed out is cancelled, even with %s", (_name, change) => {
@@ -179,8 +179,10 @@ test.each([
   client.ask("AUTH app pw");
   next.ask("AUTH secret");
   const zombie = site.delayRequest("INCR", () => client.send("INCR n"));
-  if (change === undefined) site.edit = (text) => text.replaceAll("SHERD.CANCEL", "LATER.CANCEL");
-  else admin.send(change);
+  if (change === undefined) {
+    site.edit = (text) => text.replaceAll("SHERD.CANCEL", "LATER.CANCEL");
+    site.editReply = (text) => text.replaceAll("-ERR unknown command", "-OOM");
+  } else admin.send(change);
   run.runFor(250);
   client.events!.onClose();
   expect(next.ask("INCR n")).toEqual(["1"]);

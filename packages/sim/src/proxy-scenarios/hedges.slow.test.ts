@@ -220,13 +220,3 @@ test("a lane that is only slow turns no refusal into INDETERMINATE", () => {
   wire.deliver();
   expect(second.take(3).map((reply) => reply.split(" ")[0])).toEqual(["2", "-NOPERM", "2"]);
 });
-
-test("a slow write is hedged late if the coordinator may be of 0.8.0", () => {
-  const run = new ProxyScenario(new ProxiedSite(2), { routing: false });
-  run.site.editReply = (text) => text.replace('"connection":', '"laterField":');
-  const client = run.connect();
-  run.site.loseReply("MSET", () => client.send("MSET a 1 b 1"));
-  run.runFor(4_000);
-  expect(run.proxy.counts.hedges).toBe(0);
-  expect(client.take(1, 2_000)).toEqual(["OK"]);
-});

@@ -447,7 +447,7 @@ describe("leaders and sites", () => {
     expect(run.trace(client, `GET ${k}`)).toEqual(atHome("1"));
   });
 
-  test("lanes find the leaders if a node of 0.8.0 has listed the addresses in another order", () => {
+  test("lanes find the leaders if a node has listed the addresses in another order", () => {
     const site = shared();
     site.editReply = (text) => text.replace(/("addresses":\[)(\{.*?\}),(.*?)\]/, "$1$3,$2]");
     const { run, client, k } = start({}, site);

@@ -12,11 +12,6 @@ function listed(site: ProxiedSite) {
   return summaryOf(site)?.list ?? [];
 }
 
-/** Makes the nodes seem to be of 0.9.0, which for a new proxy is the same as being of that release itself. */
-function hideReports(site: ProxiedSite): void {
-  site.editReply = (text) => text.replaceAll('"takesReports"', '"takesNothing"');
-}
-
 test("a proxy is listed once: while idle, with clients on several shards, and after a failover", () => {
   const run = new ProxyScenario(new ProxiedSite(3));
   const { site } = run;
@@ -71,19 +66,6 @@ test("a proxy without a password is listed once a client has logged in, whatever
   expect(run.connect().ask("AUTH app secret")).toEqual(["OK"]);
   expect(listed(site)).toMatchObject([{ version: "1.2.3", clients: 1 }]);
   for (const host of site.hosts) expect(site.direct(host).ask("AUTH admin", "ACL LOG")).toEqual(["OK", "[]"]);
-});
-
-test("earlier nodes get no report, and earlier proxies have one row for each address until they are upgraded", () => {
-  const site = new ProxiedSite(3);
-  hideReports(site);
-  const runs = [new ProxyScenario(site), new ProxyScenario(site)];
-  for (const run of runs) for (const key of ["a", "b", "c"]) run.connect().ask(`SET ${key} 1`, `GET ${key}`);
-  const unknown = { id: expect.any(String), address: "10.0.0.7", isConnected: true, heardAgoMs: expect.any(Number) };
-  expect(listed(site)).toEqual([unknown]);
-  expect(site.wires.filter(({ sent }) => sent.includes("uptimeMs"))).toEqual([]);
-  for (const run of runs) run.close();
-  expect(listed(site)).toEqual([{ ...unknown, isConnected: false }]);
-  expect(listed(new ProxyScenario(site).site)).toMatchObject([{ version: "1.2.3" }]);
 });
 
 test.each([

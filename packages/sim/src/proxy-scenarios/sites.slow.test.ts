@@ -50,6 +50,20 @@ test("the proxy finds the other nodes with a client's credentials", () => {
   expect(site.wires.find(({ sent, isClosed }) => !isClosed && sent.includes("SHERD.VIEW"))!.sent).toContain("AUTH");
 });
 
+test("a node that is too old is not used, and the proxy names the step to take", () => {
+  const site = new ProxiedSite(1);
+  let upgraded: unknown;
+  site.editReply = (text, { host }) => (host === upgraded ? text : text.replace('"takesReports"', '"takesNothing"'));
+  const run = new ProxyScenario(site);
+  const client = run.connect();
+  client.send("INCR n");
+  run.runFor(3_000);
+  expect(run.log).toContainEqual(expect.stringContaining("0.10.0 or later; upgrade older nodes before their proxies"));
+  expect(site.wires.filter(({ sent }) => sent.includes("SHERD.VIA"))).toEqual([]);
+  upgraded = site.hosts[1];
+  expect([client.take(1), run.node.name]).toEqual([["1"], site.hosts[1]!.name]);
+});
+
 test("an address that leads to another cluster is not used, unless all seeds do", () => {
   const site = new ProxiedSite(1);
   const other = new ProxiedSite(1, {}, site);

@@ -1,5 +1,5 @@
-import { LEVEL_8, latin1, latin1Bytes, type NodeId } from "sherd/core/base";
-import type { ConnectionHandler, Network } from "sherd/core/env";
+import type { NodeId } from "sherd/core/base";
+import type { Network } from "sherd/core/env";
 import { SimNetwork } from "../network/index.ts";
 import type { SimHost, SimProcess } from "../node/index.ts";
 import type { World } from "../world/index.ts";
@@ -7,8 +7,6 @@ import { NodeSocket } from "./node-socket.ts";
 
 /** A seed is a name that follows its host to a new address, as in DNS. */
 const SEED_PREFIX = "seed-";
-/** A proxy begins every connection with SHERD.VIEW or SHERD.VIA, except those that close sessions. */
-const NEW_COMMANDS = /SHERD\.(?=VIEW|VIA|CLOSESLOT)/g;
 
 /** The network between the proxies and the nodes' RESP ports. Its faults are independent of those between the nodes. */
 export class RespNetwork {
@@ -27,17 +25,16 @@ export class RespNetwork {
       sendBufferBytes: random.pick([64, 2_048, undefined]),
     });
     for (const host of hosts) {
-      host.onNode.push((node, process) => {
+      host.onNode.push((_node, process) => {
         const { id, addresses } = host.info;
         const later = (event: () => void): void => world.after(0, () => process.run(event));
-        const isOlder = node.components.upgrade.levels.newest < LEVEL_8;
         process.onEnd((kind) => this.network.unbind(id, kind === "process"));
         this.network
           .bind(id, `${addresses.host}:${addresses.respPort}`, (event) => process.run(event))
           .listen((connection) => {
             const socket = new NodeSocket(connection, later, random.chance(0.5));
             socket.served = host.connections?.open(socket, false);
-            return isOlder ? ofOlderRelease(socket) : socket;
+            return socket;
           });
       });
     }
@@ -54,20 +51,4 @@ export class RespNetwork {
       this.#hosts.find((host) => RespNetwork.seedOf(host).host === name)?.info.addresses.host ?? name;
     return { dial: (host, port, handler) => endpoint.dial(resolve(host), port, handler) };
   }
-}
-
-/** Misspells the proxy's commands, so that the node does not know them. */
-function ofOlderRelease(socket: NodeSocket): ConnectionHandler {
-  let held = "";
-  return {
-    onOpen() {},
-    onDrain: () => socket.onDrain(),
-    onClose: () => socket.onClose(),
-    onData(bytes) {
-      const text = held + latin1(bytes);
-      const end = text.lastIndexOf("\n") + 1;
-      held = text.slice(end);
-      if (end > 0) socket.onData(latin1Bytes(text.slice(0, end).replace(NEW_COMMANDS, "LATER.")));
-    },
-  };
 }

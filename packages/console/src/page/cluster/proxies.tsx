@@ -22,13 +22,13 @@ export function Proxies({ proxies }: Pick<ClusterView, "proxies">) {
       <Table label="Proxies" minor={[3, 4, 8]} columns={COLUMNS}>
         {proxies.list.map(({ id, host, address, listen, version, isConnected, heardAgoMs, ...counts }) => (
           <tr key={id}>
-            <th scope="row">{host ?? address}</th>
+            <th scope="row">{host}</th>
             <td>
               <Badge tone={isConnected ? "good" : "warning"}>{isConnected ? "connected" : "gone"}</Badge>
             </td>
             <td class="mono">{address}</td>
-            <td class="mono">{listen ?? "–"}</td>
-            <td>{version ?? "unknown"}</td>
+            <td class="mono">{listen}</td>
+            <td>{version}</td>
             <td class="number">{count(isConnected ? counts.clients : undefined)}</td>
             <td class="number">
               {counts.timedOutAgoMs === undefined ? (

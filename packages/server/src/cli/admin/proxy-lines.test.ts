@@ -18,8 +18,8 @@ const proxy = (host: string, fields: Partial<KnownProxy> = {}): KnownProxy => ({
 });
 
 test("the table has the newest report of each proxy, as plain text", () => {
-  const old = { id: "10.0.0.9", address: "10.0.0.9", isConnected: true, heardAgoMs: 2_000 };
-  const first = [proxy("web", { clients: 1, heardAgoMs: 200 }), proxy("\u001b[2J"), old];
+  const unreported = { id: "10.0.0.9", address: "10.0.0.9", isConnected: true, heardAgoMs: 2_000 } as KnownProxy;
+  const first = [proxy("web", { clients: 1, heardAgoMs: 200 }), proxy("\u001b[2J"), unreported];
   const second = [
     proxy("web", { clients: 1_200, timedOut: 3, timedOutAgoMs: 240_000, isConnected: false }),
     proxy("jobs", { isConnected: false, heardAgoMs: 45_000 }),
@@ -28,7 +28,6 @@ test("the table has the newest report of each proxy, as plain text", () => {
   expect(proxyLines(summarizeProxies(lists))).toEqual([
     "PROXY  ADDRESS   LISTENS ON      VERSION  CLIENTS  TIMED OUT          HEARD FROM",
     "web    10.0.0.7  127.0.0.1:6379  0.10.0   1,200    3, last 4m 1s ago  now",
-    "?      10.0.0.9  ?               unknown  ?        ?                  2s ago",
     "jobs   10.0.0.7  127.0.0.1:6379  0.10.0   -        0                  45s ago, GONE",
     "?[2J   10.0.0.7  127.0.0.1:6379  0.10.0   4        0                  now",
     "Proxies may be missing, because a node has not replied.",

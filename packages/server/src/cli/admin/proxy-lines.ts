@@ -15,13 +15,12 @@ const TIMEOUT_ADVICE =
 const ago = (ms: number): string => `${describeDuration(ms / 1_000)} ago`;
 
 function rowOf(proxy: KnownProxy): string[] {
-  const { host = "?", address, listen = "?", version = "unknown", isConnected, heardAgoMs } = proxy;
-  const { clients, timedOut, timedOutAgoMs } = proxy;
+  const { host, address, listen, version, isConnected, heardAgoMs, clients, timedOut, timedOutAgoMs } = proxy;
   const last = timedOutAgoMs === undefined ? "" : `, last ${ago(timedOutAgoMs + heardAgoMs)}`;
   return [
     ...[host, address, listen, version].map(reportText),
-    isConnected ? (clients === undefined ? "?" : formatNumber(clients)) : "-",
-    timedOut === undefined ? "?" : formatNumber(timedOut) + last,
+    isConnected ? formatNumber(clients) : "-",
+    formatNumber(timedOut) + last,
     isConnected ? (heardAgoMs < 1_000 ? "now" : ago(heardAgoMs)) : `${ago(heardAgoMs)}, GONE`,
   ];
 }
@@ -29,7 +28,7 @@ function rowOf(proxy: KnownProxy): string[] {
 function totalOf({ list, totals, versions }: ProxySummary): string {
   const shown = versions
     .slice(0, VERSIONS_SHOWN_MAX)
-    .map(({ version, proxies }) => `${formatNumber(proxies)} of version ${reportText(version ?? "unknown")}`);
+    .map(({ version, proxies }) => `${formatNumber(proxies)} of version ${reportText(version)}`);
   const others = versions.length > shown.length ? ", and others" : "";
   const connected = `${formatNumber(totals.connected)} are connected`;
   const details =

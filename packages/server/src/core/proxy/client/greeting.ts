@@ -3,7 +3,7 @@ import { latin1Bytes } from "../../base/index.ts";
 import type { ConnectionState, LaneState } from "../../execution/commands/index.ts";
 import type { ProxyOptions } from "../options.ts";
 import type { Sites, Target } from "../sites/index.ts";
-import { type Frame, isError, jsonOf } from "../wire/index.ts";
+import { type Frame, jsonOf } from "../wire/index.ts";
 
 /** What a new connection must know about its client. */
 export interface Identity {
@@ -19,13 +19,10 @@ export interface Identity {
 /** The commands of a handshake, which give a new connection its client's state. */
 export class Greeting {
   readonly commands: Uint8Array[];
-  /** The commands after these may fail, because a node of 0.8.0 does not know them. */
-  readonly #requiredCount: number;
 
   constructor({ token, via, login, state, hasWritten }: Identity, order: ProxyOptions["orderedPipelines"]) {
     const restore = (state?.restore ?? []).map((words) => encodeCommand(words.map(latin1Bytes)));
     this.commands = [via, ...(login === undefined ? [] : [login]), ...restore];
-    this.#requiredCount = this.commands.length;
     const options = [...(hasWritten ? ["WRITTEN"] : []), ...(order === undefined ? [] : ["ORDER", order])];
     if (this.commands.length > 1 || options.length > 0)
       this.commands.push(encodeCommand(["SHERD.VIA", token, ...options]));
@@ -42,9 +39,5 @@ export class Greeting {
     const state = first && jsonOf<ConnectionState>(first);
     if (state === undefined || state.clusterId !== site.view?.clusterId) return undefined;
     return state.isDemoted && hasStandby ? undefined : state;
-  }
-
-  errorIn(replies: readonly Frame[]): Frame | undefined {
-    return replies.slice(0, this.#requiredCount).find(isError);
   }
 }

@@ -31,9 +31,8 @@ const OUTDATED_NODE = errorFrame(
   noEffectError("CLUSTERDOWN", "The proxy's node has an outdated cluster map, and the command had no effect"),
 );
 
-/** It is false if a node of 0.8.0 has reported one of the states. */
 const hasOlderMap = (state: ConnectionState, other: ConnectionState): boolean =>
-  state.clusterId === other.clusterId && (state.mapVersion ?? Number.POSITIVE_INFINITY) < (other.mapVersion ?? 0);
+  state.clusterId === other.clusterId && state.mapVersion < other.mapVersion;
 
 /** What the connection needs of its client. */
 export interface UpstreamOwner extends Waiter {
@@ -267,7 +266,7 @@ export class Upstream implements LinkHandler, Watched {
     if (state === undefined) return replies[0] && this.#onRefused(replies[0], target);
     if (state.nodeId !== target.nodeId && target === sites.target) target.site.balanced.add(target.peer.name);
     if (state.wasClosed) this.#owner.dismiss("the node has closed it, as for CLIENT KILL or a timeout");
-    const error = greeting.errorIn(replies);
+    const error = replies.find(isError);
     if (error !== undefined) return this.#onStateRefused(error, state);
     if (this.link?.isClosed !== false) return;
     this.greeted = state;

@@ -9,8 +9,6 @@ import { Greeting, type Identity } from "./greeting.ts";
 import { Hedge } from "./hedge.ts";
 import type { Pause } from "./pause.ts";
 
-/** A coordinator of 0.8.0 aborts a batch for each copy of a write, so behind a healthy node, hedges wait this long. */
-const OLD_COORDINATOR_HEDGE_MS = 5_000;
 /** A larger request is costly to send twice. */
 const SMALL_JOB_BYTES_MAX = 256 * 1024;
 /** A large request is hedged later, by the time that it would take at this rate. */
@@ -113,7 +111,6 @@ export class Watchdog {
 
   #mayHedge(silence: Silence): boolean {
     if (this.#exchange.options.hedging === undefined || this.#backOffMs > 0 || this.#upstream.isPinned) return false;
-    if (silence.ms < OLD_COORDINATOR_HEDGE_MS && this.#mayUseOldCoordinator) return false;
     return this.#shared.hedges.isAvailable && silence.allowsHedge(this.#isCostly);
   }
 
@@ -121,12 +118,6 @@ export class Watchdog {
   get #isCostly(): boolean {
     const isLarge = this.#upstream.jobBytes > SMALL_JOB_BYTES_MAX;
     return this.#exchange.options.hedging === "costly" || isLarge || this.hedge !== undefined;
-  }
-
-  get #mayUseOldCoordinator(): boolean {
-    const { greeted, target } = this.#upstream;
-    if (greeted === undefined || greeted.connection !== undefined) return false;
-    return target?.site.hasSeveralShards === true && target.peer.isHealthy;
   }
 
   #hedgeIfDue(silence: Silence, from: Target): void {

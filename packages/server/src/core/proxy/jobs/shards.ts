@@ -35,5 +35,5 @@ export function orderOf({ upstream: { state }, shared }: Caller): "yes" | "no" |
   const source =
     state.isOrdered !== undefined ? state : site?.choice.current?.probe.isFresh === true ? site.view : undefined;
   if (source?.isOrdered !== false) return "yes";
-  return source.isOrderedBySlot === true ? "slot" : "no";
+  return source.isOrderedBySlot ? "slot" : "no";
 }

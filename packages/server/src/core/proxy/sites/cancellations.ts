@@ -1,6 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from "../../base/index.ts";
-import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv } from "../options.ts";
 import { HEDGE_AFTER_MS, RETRY_MS } from "../timing.ts";
 import {
@@ -11,10 +10,9 @@ import {
   isFullNode,
   isOwnError,
   isRetryable,
-  jsonOf,
   lineOf,
-  startsWith,
 } from "../wire/index.ts";
+import { viewIn } from "./probe.ts";
 import type { Session } from "./session-pool.ts";
 import { SideRequest } from "./side-request.ts";
 import type { Sites } from "./sites.ts";
@@ -37,7 +35,7 @@ export interface Cancellation {
 
 /** The cancellations of one shard, which must not wait for a shard without a quorum. */
 interface Queue {
-  /** A write goes on to `close` if the reply to SHERD.CANCELSLOT may be a refusal, as from a node of 0.8.0. */
+  /** A write goes on to `close` if the reply to SHERD.CANCELSLOT may be a refusal. */
   readonly steps: Map<Cancellation, "cancel" | "close">;
   request: SideRequest | undefined;
   /** `Sites.route` when the request was sent. */
@@ -51,7 +49,6 @@ interface Queue {
 
 const inTurn = <T>(items: readonly T[], turn: number): T => items[turn % items.length] as T;
 const isDenial = (reply: Frame): boolean => ["NOAUTH", "NOPERM"].includes(errorKindOf(reply) ?? "");
-const isStoredError = (reply: Frame): boolean => isOwnError(reply) && !startsWith(reply, "-ERR unknown command");
 const isTransient = (reply: Frame): boolean => isRetryable(reply, false) || errorKindOf(reply) === "INDETERMINATE";
 
 /**
@@ -141,7 +138,7 @@ export class Cancellations {
     const timeoutMs = Math.min(HEDGE_AFTER_MS * 2 ** queue.failures, REQUEST_MS_MAX);
     queue.route = route;
     queue.request = new SideRequest(site.network, address, [opening, ...writes.values()].flat(), timeoutMs, (all) => {
-      const view = all[0] && jsonOf<NodeView>(all[0]);
+      const view = all[0] && viewIn(all[0]);
       const replies = view !== undefined && site.accepts(view) ? all.slice(opening.length) : [];
       let hasProgress = false;
       for (const [write, commands] of writes) {
@@ -168,7 +165,7 @@ export class Cancellations {
   /** Returns whether the write has completed a step. */
   #judge(queue: Queue, write: Cancellation, replies: readonly Frame[]): boolean {
     const isCancel = queue.steps.get(write) === "cancel";
-    const error = replies.find((reply) => isError(reply) && !(isCancel && isStoredError(reply)));
+    const error = replies.find((reply) => isError(reply) && !(isCancel && isOwnError(reply)));
     if (error === undefined) {
       coverageProbe("proxy: write in doubt cancelled");
       this.#offers = undefined;

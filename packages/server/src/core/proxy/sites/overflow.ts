@@ -16,7 +16,7 @@ interface Home {
 /** Gives clients a home on other nodes while the proxy's node is full. A client then stays there. */
 export class Overflow {
   readonly #homes: Map<Target, Home> = new Map();
-  /** The recent refusals by node id. Each counts until a later view says otherwise, which one of 0.8.0 cannot. */
+  /** The recent refusals by node id. Each counts until a later view says otherwise. */
   readonly #refusals: Map<string, { readonly view: NodeView | undefined; leftMs: number }> = new Map();
   readonly #random32: () => number;
 
@@ -90,10 +90,7 @@ export class Overflow {
   }
 
   #roomOf(view: NodeView | undefined): number {
-    if (view === undefined) return ROOM.none;
-    const refusal = this.#refusals.get(view.nodeId);
-    const isRefuted = refusal !== undefined && (refusal.view === view || view.room === undefined);
-    return isRefuted ? ROOM.none : ROOM[view.room ?? "ample"];
+    return view === undefined || this.#refusals.get(view.nodeId)?.view === view ? ROOM.none : ROOM[view.room];
   }
 }
 

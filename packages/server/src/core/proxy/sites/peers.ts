@@ -48,7 +48,7 @@ export class Peers {
   isBusy({ probe }: Peer): boolean {
     const nodeId = probe.view?.nodeId;
     if (nodeId === undefined || probe.failure !== undefined) return false;
-    return this.all.some(({ view }) => view?.busyNodes?.includes(nodeId) === true);
+    return this.all.some(({ view }) => view?.busyNodes.includes(nodeId) === true);
   }
 
   tick(elapsedMs: number): void {

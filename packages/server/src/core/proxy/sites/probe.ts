@@ -86,12 +86,11 @@ export class Probe implements LinkHandler {
 
   /** Asks soon whether the node works on a command of the connection. There is no answer if this node cannot tell. */
   check({ nodeId, connection }: ConnectionState, check: ConnectionCheck): void {
-    const canAnswer = this.failure === undefined && this.view?.nodeId === nodeId && this.view.busyNodes !== undefined;
-    if (canAnswer && connection !== undefined) this.#checks.set(connection, check);
+    if (this.failure === undefined && this.view?.nodeId === nodeId) this.#checks.set(connection, check);
   }
 
-  /** Returns the argument that names the connections, if there are any. */
-  #takeChecks(): string[] {
+  /** Returns the argument that names the connections. */
+  #takeChecks(): string {
     const names: string[] = [];
     this.#askedChecks = [];
     for (const [name, check] of this.#checks) {
@@ -100,7 +99,7 @@ export class Probe implements LinkHandler {
       names.push(name);
       this.#askedChecks.push(check);
     }
-    return names.length === 0 ? [] : [names.join(",")];
+    return names.join(",");
   }
 
   /** Asks for a view now, unless a question is in flight. With `login`, it authenticates first. */
@@ -114,8 +113,8 @@ export class Probe implements LinkHandler {
       this.login = login;
       this.#link.add(login);
     }
-    const checks = this.#takeChecks();
-    const rest = this.view?.takesReports === true ? [checks[0] ?? "", this.#owner.report()] : checks;
+    // The first answer shows whether this is a node that can take a report.
+    const rest = this.view === undefined ? [] : [this.#takeChecks(), this.#owner.report()];
     this.#link.add(encodeCommand(["SHERD.VIEW", `${this.#owner.knownVersion}`, ...rest]));
     this.#link.flush();
   }
@@ -135,8 +134,8 @@ export class Probe implements LinkHandler {
       this.login = undefined;
       return;
     }
-    const view = jsonOf<NodeView>(frame);
-    if (view === undefined || !Array.isArray(view.notServing)) return this.#fail(refusalText(frame));
+    const view = viewIn(frame);
+    if (view === undefined) return this.#fail(refusalText(frame));
     this.#awaited = undefined;
     this.silentMs = 0;
     this.view = view;
@@ -159,9 +158,16 @@ export class Probe implements LinkHandler {
   }
 }
 
+/** Returns the reply to SHERD.VIEW, unless it is from a node that the proxy cannot use. */
+export function viewIn(frame: Frame): NodeView | undefined {
+  const view = jsonOf<NodeView>(frame);
+  return view?.takesReports === true ? view : undefined;
+}
+
 function refusalText(frame: Frame): string {
   const text = lineOf(frame).slice(0, TEXT_SHOWN_MAX);
-  // Releases before 0.8.0 check the password before they look a command up.
-  if (/^(ERR unknown command|NOAUTH)/.test(text)) return "it is not a node of sherd 0.8.0 or later";
+  // A server that does not know the command may check the password first.
+  if (jsonOf(frame) !== undefined || /^(ERR unknown command|NOAUTH)/.test(text))
+    return "it is not a node of sherd 0.10.0 or later; upgrade older nodes before their proxies (docs/guide/upgrade.md)";
   return isError(frame) ? `it replies: ${text}` : "it is not a node of sherd";
 }

@@ -7,7 +7,7 @@ import type { ConnectionCheck } from "./probe.ts";
 
 /** A connection is dead after this many answers in a row say that the node has nothing to do for it. */
 const IDLE_ANSWERS_MIN = 6;
-/** A node of 0.8.0 cannot say whether it works on a request. This is longer than its own timeouts, and than WAIT. */
+/** The deadline if no probe reaches the node, as behind a load balancer. It is longer than the node's timeouts, and than WAIT. */
 const UNCONFIRMED_MS_MAX = 75_000;
 
 /**

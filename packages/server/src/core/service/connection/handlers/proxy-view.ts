@@ -47,7 +47,7 @@ export class ProxyView {
     const knownVersion = known === undefined ? -1n : parseInt64(known);
     if (knownVersion === undefined) return NOT_AN_INTEGER;
     const { node, access, serverInfo, proxies } = this.#shared;
-    if (known !== undefined) proxies.onProbe(client, report);
+    if (report !== undefined) proxies.onProbe(client, report);
     const { map } = node;
     const leaders = map.shards.map(({ group }) => node.leaderOf(group)?.node);
     const needsTopology = client.isAuthenticated && map.shards.length > 0 && Number(knownVersion) !== map.version;

@@ -25,8 +25,8 @@ test.each([
   reportWith({ more: "x".repeat(5_000) }),
   ...Object.keys(REPORT).flatMap((field) => [undefined, null, {}, -1].map((value) => reportWith({ [field]: value }))),
   reportWith({ timedOutAgoMs: "1" }),
-])("malformed report %# leaves only the address", (text) => {
-  expect(listAfter(text)).toEqual([{ id: "fd00::7", address: "fd00::7", isConnected: true, heardAgoMs: 0 }]);
+])("malformed report %# is not listed", (text) => {
+  expect(listAfter(text)).toEqual([]);
 });
 
 test("texts are cut and printable, and a report cannot set what the node has observed", () => {

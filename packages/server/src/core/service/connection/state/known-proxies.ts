@@ -10,9 +10,8 @@ export const PROXIES_MAX = 10_000;
 /** This leaves room for the fields of later releases. */
 const REPORT_BYTES_MAX = 4_096;
 
-/** A proxy as one node knows it. One before 0.10.0 has only the required fields. The names of these fields are public. */
-export interface KnownProxy extends Partial<ProxyReport> {
-  readonly id: string;
+/** A proxy as one node knows it. The names of these fields are public. */
+export interface KnownProxy extends ProxyReport {
   /** The IP address from which the proxy has connected. */
   readonly address: string;
   readonly isConnected: boolean;
@@ -33,7 +32,7 @@ interface Prober {
 /** The last probe of a connection. */
 interface Heard {
   readonly address: string;
-  readonly report: ProxyReport | undefined;
+  readonly report: ProxyReport;
   readonly atMs: number;
 }
 
@@ -64,17 +63,14 @@ function parseReport(bytes: Uint8Array): ProxyReport | undefined {
   };
 }
 
-/** Proxies without a report count as one for each address, because one of 0.9.0 has several probes on a node. */
-const idOf = ({ report, address }: Heard): string => report?.id ?? address;
-
 /** Connected proxies come first, and among them those whose clients have timed out. */
-const urgencyOf = ({ isConnected, timedOut = 0 }: KnownProxy): number => 2 * Number(isConnected) + Number(timedOut > 0);
+const urgencyOf = ({ isConnected, timedOut }: KnownProxy): number => 2 * Number(isConnected) + Number(timedOut > 0);
 
 /** The proxies that have probed this node with SHERD.VIEW. Nothing of this is stored or replicated. */
 export class KnownProxies {
   readonly #clock: { readonly nowMs: number };
-  /** A connection has one entry, so `maxclients` bounds these. It is undefined after a first probe without a report. */
-  readonly #open: Map<Prober, Heard | undefined> = new Map();
+  /** A connection has one entry, so `maxclients` bounds these. */
+  readonly #open: Map<Prober, Heard> = new Map();
   /** By id, in the order in which their connections have closed. */
   readonly #closed: Map<string, Heard> = new Map();
 
@@ -86,19 +82,18 @@ export class KnownProxies {
    * A client without credentials must not write to the status. A malformed report counts as none, because an error would
    * make the proxy leave the node.
    */
-  onProbe(client: Prober, bytes: Uint8Array | undefined): void {
-    if (!client.isAuthenticated) return;
-    // No proxy reports with its first question, because it does not know the node's release yet.
-    if (bytes === undefined && !this.#open.has(client)) return void this.#open.set(client, undefined);
+  onProbe(client: Prober, bytes: Uint8Array): void {
+    const report = client.isAuthenticated ? parseReport(bytes) : undefined;
+    if (report === undefined) return;
     const address = this.#open.get(client)?.address ?? client.socket.remoteAddress.replace(/^\[|\]?:\d+$/g, "");
-    this.#open.set(client, { address, report: bytes && parseReport(bytes), atMs: this.#clock.nowMs });
+    this.#open.set(client, { address, report, atMs: this.#clock.nowMs });
   }
 
   onClose(client: Prober): void {
     const heard = this.#open.get(client);
     this.#open.delete(client);
     if (heard === undefined) return;
-    const id = idOf(heard);
+    const { id } = heard.report;
     if (heard.atMs < (this.#closed.get(id)?.atMs ?? heard.atMs)) return;
     this.#closed.delete(id);
     this.#closed.set(id, heard);
@@ -109,15 +104,15 @@ export class KnownProxies {
     const { nowMs } = this.#clock;
     const byId = new Map<string, KnownProxy>();
     const add = (heard: Heard, isOpen: boolean): void => {
-      const id = idOf(heard);
+      const { id } = heard.report;
       const heardAgoMs = Math.round(nowMs - heard.atMs);
       if (heardAgoMs >= PROXY_LISTED_MS) return;
       const other = byId.get(id);
       const isConnected = other?.isConnected === true || (isOpen && heardAgoMs < PROXY_SILENCE_MS_MAX);
       if (other !== undefined && other.heardAgoMs <= heardAgoMs) byId.set(id, { ...other, isConnected });
-      else byId.set(id, { ...heard.report, id, address: heard.address, isConnected, heardAgoMs });
+      else byId.set(id, { ...heard.report, address: heard.address, isConnected, heardAgoMs });
     };
-    for (const heard of this.#open.values()) if (heard !== undefined) add(heard, true);
+    for (const heard of this.#open.values()) add(heard, true);
     for (const heard of this.#closed.values()) add(heard, false);
     const all = [...byId.values()].sort((left, right) => urgencyOf(right) - urgencyOf(left));
     return { list: all.slice(0, PROXIES_MAX), omitted: Math.max(0, all.length - PROXIES_MAX) };

@@ -27,22 +27,22 @@ export interface NodeView {
   readonly isOrdered: boolean;
   /** It is left out for a connection that has not authenticated, and for one that knows this version of the map. */
   readonly topology?: Topology | undefined;
-  /** The peers that have announced a long command, and may be silent without having failed. Since 0.9.0. */
-  readonly busyNodes?: readonly string[] | undefined;
-  /** For each connection that was asked about: WAITS_FOR_NODE, or else the bytes that it has received. Since 0.9.0. */
+  /** The peers that have announced a long command, and may be silent without having failed. */
+  readonly busyNodes: readonly string[];
+  /** For each connection that was asked about: WAITS_FOR_NODE, or else the bytes that it has received. */
   readonly connections?: readonly number[] | undefined;
-  /** The cluster's `ordered-pipelines` is `slot`. Since 0.9.0. */
-  readonly isOrderedBySlot?: boolean | undefined;
-  /** The node has a replica of some shard. Since 0.9.0. */
-  readonly hasReplicas?: boolean | undefined;
-  /** The node's room for connections. With `little`, it refuses lanes. Since 0.9.0. */
-  readonly room?: "ample" | "little" | "none" | undefined;
-  /** It is left out during CLIENT PAUSE, and unless that command reaches all nodes. Since 0.9.0. */
+  /** The cluster's `ordered-pipelines` is `slot`. */
+  readonly isOrderedBySlot: boolean;
+  /** The node has a replica of some shard. */
+  readonly hasReplicas: boolean;
+  /** The node's room for connections. With `little`, it refuses lanes. */
+  readonly room: "ample" | "little" | "none";
+  /** It is left out during CLIENT PAUSE, and unless that command reaches all nodes. */
   readonly lanes?: LanesView | undefined;
-  /** All nodes know the options BOUNDED and SILENT of SHERD.ROUND, and all shards can bound commands. Since 0.10.0. */
-  readonly hasRoundOptions?: boolean | undefined;
-  /** The node accepts a `ProxyReport` as the third argument. Earlier ones refuse the command with it. Since 0.10.0. */
-  readonly takesReports?: boolean | undefined;
+  /** A proxy of 0.10.0 sends the options BOUNDED and SILENT of SHERD.ROUND only if this is true. */
+  readonly hasRoundOptions: boolean;
+  /** The node accepts a `ProxyReport` as the third argument. Only nodes that are too old for the proxy lack this field. */
+  readonly takesReports: true;
 }
 
 /** What a proxy tells a node about itself with SHERD.VIEW, as JSON. Later releases may add fields, but must keep these. */
@@ -112,8 +112,8 @@ export interface ConnectionState {
   readonly token: string;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** The name by which SHERD.VIEW finds this connection. Since 0.9.0. */
-  readonly connection?: string | undefined;
+  /** The name by which SHERD.VIEW finds this connection. */
+  readonly connection: string;
   readonly isDemoted: boolean;
   /** The node has closed an earlier connection with this token on purpose, as for CLIENT KILL. */
   readonly wasClosed: boolean;
@@ -131,12 +131,12 @@ export interface ConnectionState {
    * It is null if even other commands would behave differently there.
    */
   readonly restore: readonly (readonly string[])[] | null;
-  /** The connection's own `ordered-pipelines` is `slot`. Since 0.9.0. */
-  readonly isOrderedBySlot?: boolean | undefined;
-  /** It is left out if the connection has no user, or a state that it cannot share with others. Since 0.9.0. */
+  /** The connection's own `ordered-pipelines` is `slot`. */
+  readonly isOrderedBySlot: boolean;
+  /** It is left out if the connection has no user, or a state that it cannot share with others. */
   readonly lane?: LaneState | undefined;
-  /** The version of the node's cluster map, which has the users and the format level. Since 0.9.0. */
-  readonly mapVersion?: number | undefined;
+  /** The version of the node's cluster map, which has the users and the format level. */
+  readonly mapVersion: number;
 }
 
 /** What a lane needs in order to run a client's commands. */
