@@ -3,7 +3,7 @@ import { ROUND_LIMIT } from "sherd/core/execution/commands";
 import { SessionFeature } from "sherd/core/execution/state-machine";
 import { RedisProxy } from "sherd/core/proxy";
 import { LaneAccess, Upstream } from "sherd/core/proxy/client";
-import { Attempts, type Caller, RoundPlan } from "sherd/core/proxy/jobs";
+import { Attempts, type Caller, RoundParts, RoundPlan } from "sherd/core/proxy/jobs";
 import { Lane, type LaneIdentity, Lanes } from "sherd/core/proxy/lanes";
 import { Site } from "sherd/core/proxy/sites";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
@@ -159,7 +159,7 @@ const staged = withProfile(LANES, [
   {
     name: "round-script-overtakes-message",
     what: "a script may publish in a round whose earlier PUBLISH is sent after it",
-    make: () => patched(RoundPlan, () => ({ startsStage: () => false })),
+    make: () => patched(RoundPlan, () => ({ isScriptBehindMessage: () => false })),
     breaks: "a round publishes what its client would, in order",
   },
   {
@@ -174,7 +174,7 @@ const drawn: readonly Bug[] = [
   {
     name: "lane-overtakes-cross-shard",
     what: "a request to one shard runs before an earlier cross-shard request of its round",
-    make: () => patched(RoundPlan, () => ({ mayOvertake: () => true })),
+    make: () => patched(RoundParts, () => ({ mayOvertake: () => true })),
     profile: "crashes",
     workloads: ["proxies", "order-modes"],
     startsNew: true,

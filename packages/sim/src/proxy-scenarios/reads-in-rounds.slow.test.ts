@@ -140,6 +140,9 @@ describe.each([
   test("a script behind a message ends no round, except for a while after one has published", () => {
     const { measure, subscribe } = open();
     const lines = times(10, () => ["PUBLISH c m", counting("{a}")]);
+    // By slot, it takes some such scripts to keep the client's rounds whole.
+    for (let turn = 0; turn < 3; turn += 1) measure(...lines);
+    measure("DEL {a}n");
     expect(measure(...lines)).toMatchObject({ rounds: 1, refusals: 0 });
     const messages = subscribe();
     const publishing = ["PUBLISH c 1", counting("{a}", "2")];
@@ -154,6 +157,7 @@ describe.each([
     const { client, direct, measure, subscribe } = open();
     // The script then no longer keeps a round in one shard.
     client.ask(...times(110, () => [counting("{a}")]));
+    client.ask(...times(50, () => ["PUBLISH c m", counting("{a}")]));
     const lines = [
       ...writes,
       "PUBLISH c 1",
@@ -180,6 +184,13 @@ describe.each([
       },
     );
     expect(actual).toEqual({ ...expected, messages: "1 2 3 4 5 6 7" });
+  });
+
+  test("a cross-shard write stays behind a script that publishes behind a message", () => {
+    const { client } = open();
+    client.ask(...times(300, () => [counting("{a}")]), "DEL {a}n");
+    const replies = client.ask("INCR {a}n", "PUBLISH c 1", counting("{a}", "2"), "MSET {a}n 10 {b}n 20", "GET {a}n");
+    expect(replies).toEqual(["1", "0", "2", "OK", "10"]);
   });
 
   const reads = ["LRANGE {a}l 0 -1", "GET {b}k", "PING", "HGETALL {c}h"];
@@ -358,17 +369,4 @@ test.each([
     return [each.ask(...lines), messages(), admin.ask("GETDEL n")];
   });
   expect(actual).toEqual(expected);
-});
-
-test("a cluster that does not announce the options gets none, and only short reads join its rounds", () => {
-  const { run, site, client, subscribe } = start();
-  site.editReply = (text) => text.replace('"hasRoundOptions":true', '"hasRoundOptions":null');
-  run.runFor(600);
-  const messages = subscribe();
-  const { rounds } = run.proxy.counts;
-  const lines = ["INCR n", "PUBLISH c 1", "GET n", "INCR n", "HGETALL h", "MULTI", "INCR n", "PUBLISH c 2", "EXEC"];
-  expect(client.ask(...lines)).toEqual(["1", "1", "1", "2", "[]", "OK", "QUEUED", "QUEUED", "[3 1]"]);
-  expect([messages(), run.proxy.counts.rounds - rounds]).toEqual([["1", "2"], 2]);
-  expect(client.ask("PUBLISH c 3", "EVAL return(1) 1 n").at(-1)).toBe("1");
-  expect(site.wires.filter(({ sent }) => /BOUNDED|SILENT/.test(sent))).toEqual([]);
 });

@@ -61,8 +61,7 @@ export class Hedge implements LinkHandler {
     const { link, replies } = this;
     const exchange = this.#exchange;
     const state = this.#greeting.stateIn(replies, this.target, this.#shared.sites);
-    if (state === undefined || state.wasClosed || replies.some(isError))
-      return this.#onEnd(false);
+    if (state === undefined || state.wasClosed || replies.some(isError)) return this.#onEnd(false);
     this.greeted = state;
     this.laneState = this.#greeting.laneStateIn(replies);
     if (exchange.options.isHandshake === true) return this.#onEnd(true);

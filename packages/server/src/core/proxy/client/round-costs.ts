@@ -33,6 +33,10 @@ const ALONE_AFTER_SLOW_ROUND = 8;
 /** A client's first round may have this many such writes. The allowance doubles with each fast round that uses it. */
 const LONG_WRITES_FIRST = 32;
 
+/** A client that would have to wait for the coordinator more often than this is faster with whole rounds there. */
+const CROSS_SHARD_SHARE_MAX = 1 / 16;
+const AVERAGED_UNITS = 256;
+
 /** What one client's recent rounds have cost, and thus what may join its next one. */
 export class RoundCosts {
   longWritesMax: number = LONG_WRITES_FIRST;
@@ -45,6 +49,20 @@ export class RoundCosts {
   #usualMs = 0;
   #longWritesAlone = 0;
   #scriptExclusions = 0;
+  #crossShardShare = 0;
+
+  get isOftenCrossShard(): boolean {
+    return this.#crossShardShare > CROSS_SHARD_SHARE_MAX;
+  }
+
+  /** Counts a command or transaction of a round, in a cluster with several shards. */
+  onUnit(isCrossShard: boolean): void {
+    // The least share keeps the average from decaying to a subnormal number, with which arithmetic is slow.
+    const share = isCrossShard ? 1 : Number.EPSILON;
+    const average = this.#crossShardShare + (share - this.#crossShardShare) / AVERAGED_UNITS;
+    // The cap lets a client return to split rounds soon after its cross-shard commands have ended.
+    this.#crossShardShare = Math.min(average, 2 * CROSS_SHARD_SHARE_MAX);
+  }
 
   /** The most lookups in one round. */
   get lookupsMax(): number {

@@ -22,8 +22,6 @@ export interface Caller {
   isBlocked: boolean;
   /** The last blocking command has found an element, so the next one probably will too. */
   isBusyWorker: boolean;
-  /** The recent share of the commands and transactions in the client's rounds that use several shards. */
-  crossShardShare: number;
   /** The job has answered all input. It must yield the result, and is resumed when there is more. */
   awaitInput(): void;
   /** Starts no further job, and closes the socket after the replies. */

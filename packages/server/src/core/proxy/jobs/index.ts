@@ -2,7 +2,8 @@
  * jobs: sends a client's commands, and repeats them until they have final replies. A *job* is the commands that are sent
  * together: a batch of reads, a round of writes, a transaction, a blocking command, or changes of the connection's state.
  *
- * `RoundPlan` divides a round into parts. A part or a batch of lookups makes its first attempt on lanes if it can.
+ * `RoundPlan` decides what joins a round, and `RoundParts` divides that into parts. A part or a batch of lookups makes its
+ * first attempt on lanes if it can.
  *
  * Invariants
  * - A job gives each of its commands exactly one reply, in order, unless the client is disconnected.
@@ -17,4 +18,5 @@
 export { Attempts } from "./attempts.ts";
 export type { Caller } from "./caller.ts";
 export { runNextJob } from "./next-job.ts";
+export { RoundParts } from "./round-parts.ts";
 export { RoundPlan } from "./round-plan.ts";

@@ -41,9 +41,10 @@ function onRefused({ lanes, shared }: Caller, error: Frame | undefined): void {
 }
 
 function laneFor({ lanes }: Caller, part: Part): Lane | undefined {
-  const { shard, attempts, bytes, replyCount } = part;
+  const { shard, attempts, commands, replyCount } = part;
   if (shard === NO_SHARD || !attempts.isRepeatable) return undefined;
-  const writes = part.hasScript || part.hasLongWrite ? LaneKind.scripts : LaneKind.writes;
+  const bytes = commands.reduce((sum, command) => sum + command.bytes.length, 0);
+  const writes = part.has("script") || part.has("longWrite") ? LaneKind.scripts : LaneKind.writes;
   return lanes.find({ shard, kind: attempts.isNumbered ? writes : LaneKind.reads, commands: replyCount, bytes });
 }
 
@@ -66,7 +67,7 @@ export function* attemptOnLanes(caller: Caller, parts: readonly Part[]): Task<bo
     const replies = part.onLane?.replies as Frame[];
     const reply = replies[part.replyCount - 1];
     if (reply !== undefined) part.onLane = undefined;
-    if (part.hasScript && reply !== undefined) learnScripts(caller, part.commands, reply);
+    if (reply !== undefined && part.has("script")) learnScripts(caller, part.commands, reply);
     if (reply === undefined) part.attempts.onLaneEnd("unanswered");
     else if (REFUSALS.has(errorKindOf(reply))) part.attempts.onLaneEnd("refused");
     else if (part.settle(replies, 0) === "unknown") {

@@ -13,7 +13,6 @@ import { readAtHome } from "./reads.ts";
 export function* runLateCommands(caller: Caller, replies: (Frame | undefined)[]): Task {
   const commandAt = (at: number): Command => caller.input.taken[at] as Command;
   const late = replies.flatMap((reply, at) => (reply === undefined ? [at] : []));
-  if (late.length === 0) return;
   const isMessage = (at: number): boolean => commandAt(at).kind === "publish";
   const messages = late.filter(isMessage);
   // A node pipelines only consecutive messages, and none must be repeated because another command has failed.

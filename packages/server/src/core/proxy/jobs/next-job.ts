@@ -43,7 +43,8 @@ function* runJob(caller: Caller, mayFormRound: boolean): Task {
   const { input, upstream } = caller;
   const isSubscribed = upstream.state?.isSubscribed === true && upstream.state.resp === 2;
   const plan = isSubscribed || !mayFormRound ? undefined : new RoundPlan(caller);
-  if (plan?.hasOnlyReads === false) return (yield* runRound(caller, plan)) ? undefined : yield* runJob(caller, true);
+  if (plan !== undefined && !input.taken.every(isRead))
+    return (yield* runRound(caller, plan)) ? undefined : yield* runJob(caller, true);
   if (input.taken.length > 0) return yield* runReads(caller, withReads(caller, [...input.taken]));
   const first = input.take();
   if (startsTooLate(caller, first)) return caller.close();

@@ -11,6 +11,7 @@ import type { Exchange } from "../client/index.ts";
 import type { LaneRequest } from "../lanes/index.ts";
 import {
   Command,
+  type CommandKind,
   causeOf,
   elementsOf,
   errorFrame,
@@ -40,6 +41,14 @@ const READ_LOST = errorFrame(noEffectError("CLUSTERDOWN", "The reply was lost wi
 const limitOf = (error: Frame): number | undefined =>
   errorKindOf(error) === ROUND_LIMIT ? Number.parseInt(lineOf(error).slice(ROUND_LIMIT.length), 10) : undefined;
 
+/** A request that has all units of its round. If it is refused, the round may be planned again. */
+interface WholeRound {
+  /** One of its scripts is behind a message, so none may publish. */
+  readonly isSilent: boolean;
+  /** It uses several shards mostly because of the order of its units. */
+  readonly isForOrder: boolean;
+}
+
 /** The units of a round that one session covers: all of them, or those of one shard. They are sent as one request. */
 export class Part {
   /** The final replies of the first units, with one for each command. It is undefined for one that must follow the round. */
@@ -48,89 +57,40 @@ export class Part {
   shard: number;
   /** The commands of the current request, without MULTI and EXEC. */
   commands: Command[] = [];
-  bytes = 0;
-  hasLongWrite = false;
-  hasScript = false;
-  /** One of its transactions has a PUBLISH. */
-  publishes = false;
-  /** The part uses several shards mostly because of the order of its units. */
-  isForOrder = false;
-  /** One of its scripts is behind a message that follows the round, so none may publish. */
-  isSilent = false;
-  /** The round has no other part. If its replies are too large, the part ends without any, and the round is planned again. */
-  isWholeRound = false;
+  /** It is defined only for the first request. If the round must be planned again, the part ends without replies. */
+  wholeRound: WholeRound | undefined;
   /** The attempt on a lane, until its reply has been considered. */
   onLane: LaneRequest | undefined;
   readonly #caller: Caller;
   #units: Unit[] = [];
-  /** The first transaction of the current request. Its MULTI opens the request, so that the node checks the permission. */
-  #transaction: WholeTransaction | undefined;
   #attempts: Attempts | undefined;
   /** After the request has failed as a whole, it is sent as smaller ones. These are left, with the next one last. */
   #later: Unit[][] | undefined;
-  /** The cluster whose nodes know BOUNDED. If another has taken its place, the request goes without that option. */
-  readonly #clusterId: string | undefined;
-  /** The units that wait for their stage of the round. */
-  #held: Unit[] = [];
-  #repliesTaken = 0;
-  #mayBound: boolean;
-  #hasBoundedRead = false;
-  #hasReadOnlyScript = false;
 
-  constructor(caller: Caller, shard: number, clusterId?: string) {
+  constructor(caller: Caller, shard: number) {
     this.#caller = caller;
     this.shard = shard;
-    this.#clusterId = clusterId;
-    this.#mayBound = clusterId !== undefined;
   }
 
   /** The caller must add all units before it uses `attempts`. */
   add(unit: Unit): this {
     this.#units.push(unit);
-    if (isTransaction(unit)) {
-      this.#transaction ??= unit;
-      for (const command of unit.commands) this.#addCommand(command);
-    } else this.#addCommand(unit);
+    if (isTransaction(unit)) this.commands.push(...unit.commands);
+    else this.commands.push(unit);
     return this;
   }
 
-  #addCommand(command: Command): void {
-    this.commands.push(command);
-    this.bytes += command.bytes.length;
-    this.hasLongWrite ||= command.kind === "longWrite";
-    this.hasScript ||= command.kind === "script";
-    this.publishes ||= command.kind === "publish";
-    this.#hasBoundedRead ||= command.kind === "boundedRead";
-    this.#hasReadOnlyScript ||= command.kind === "script" && command.isBounded;
+  has(kind: CommandKind): boolean {
+    return this.commands.some((command) => command.kind === kind);
   }
 
   get isDone(): boolean {
     return this.#units.length === 0;
   }
 
-  get isHeld(): boolean {
-    return this.#held.length > 0;
-  }
-
-  /** Withdraws the part's first request, which must have had no effect. `resume` then sends its units. */
-  hold(): void {
-    this.release();
-    this.#held = this.#units;
-    this.#units = [];
-    this.isSilent = this.isForOrder = false;
-  }
-
-  /** Makes a request of the held units that are among the commands of the next stage. Returns false if there are none. */
-  resume(stage: ReadonlySet<Command>): boolean {
-    const count = this.#held.findLastIndex((unit) => stage.has(commandsOf(unit)[0] as Command)) + 1;
-    if (count > 0) this.#beginRequest(this.#held.splice(0, count));
-    return count > 0;
-  }
-
-  /** Returns the replies one by one. */
-  takeReply(): Frame | undefined {
-    this.#repliesTaken += 1;
-    return this.replies[this.#repliesTaken - 1];
+  /** The first transaction of the current request. Its MULTI opens the request, so that the node checks the permission. */
+  get #transaction(): WholeTransaction | undefined {
+    return this.#units.find(isTransaction);
   }
 
   get attempts(): Attempts {
@@ -146,11 +106,15 @@ export class Part {
 
   /** A read-only script needs bounds only in the log, and a long write only if other units take it to the coordinator. */
   get #isBounded(): boolean {
-    if (!this.#mayBound) return false;
+    const isAlone = this.#units.length === 1;
+    // A unit that is resent alone has the limits that it would have without the proxy.
+    if (isAlone && this.#later !== undefined) return false;
     // Without the option, a node would take these units for one transaction, whose replies it must not limit.
-    if (this.#transaction !== undefined && this.#units.length > 1) return true;
-    if (this.#hasBoundedRead || (this.#hasReadOnlyScript && this.attempts.isNumbered)) return true;
-    return this.hasLongWrite && this.shard === NO_SHARD && this.#units.length > 1;
+    if (!isAlone && this.#transaction !== undefined) return true;
+    if (this.has("boundedRead")) return true;
+    if (this.attempts.isNumbered && this.commands.some(({ kind, isBounded }) => kind === "script" && isBounded))
+      return true;
+    return !isAlone && this.shard === NO_SHARD && this.has("longWrite");
   }
 
   /**
@@ -180,14 +144,9 @@ export class Part {
   }
 
   get #options(): number {
-    const { laneState, greeted } = this.#caller.upstream;
-    // Only a node that has lanes knows JOINED.
-    const joined = this.isForOrder && laneState !== undefined ? JOINED : 0;
+    const joined = this.wholeRound?.isForOrder === true ? JOINED : 0;
     const guard = this.#transaction === undefined ? 0 : GUARD + joined;
-    // A node that does not know SILENT must refuse the request.
-    const required = guard + (this.isSilent ? SILENT : 0);
-    if (greeted?.clusterId !== this.#clusterId) return required;
-    return required + (this.#isBounded ? BOUNDED : 0);
+    return guard + (this.#isBounded ? BOUNDED : 0) + (this.wholeRound?.isSilent === true ? SILENT : 0);
   }
 
   /** Handles the replies to `send`, which begin at `from`. Some are missing if the connection was lost. */
@@ -245,13 +204,10 @@ export class Part {
     const limit = limitOf(error);
     if (limit === WHOLE_ROUND) this.#caller.costs.onRepliesOverLimit();
     if (errorKindOf(error) === "INDETERMINATE") for (const unit of this.#units) this.#addReply(unit, error);
-    else if (limit === WHOLE_ROUND && this.isWholeRound && this.#units.length > 1)
+    else if (limit === WHOLE_ROUND && this.wholeRound !== undefined && this.#units.length > 1)
       coverageProbe("proxy: round planned again");
-    else if (this.isSilent) {
-      this.#caller.costs.onSilentRoundRefused();
-      this.hold();
-      return "final";
-    } else if (limit !== undefined) this.#splitAtCommand(limit);
+    else if (this.wholeRound?.isSilent === true) this.#caller.costs.onSilentRoundRefused();
+    else if (limit !== undefined) this.#splitAtCommand(limit);
     else if (this.#units.length > 1) {
       coverageProbe("proxy: round sent singly");
       this.#sendSingly(this.#units);
@@ -298,21 +254,13 @@ export class Part {
     assert(!this.isDone, "a request has one result");
     this.release();
     this.#units = [];
-    this.isForOrder = false;
+    this.wholeRound = undefined;
     let next = this.#later?.pop();
     for (; next?.[0] instanceof Command && next[0].kind === "publish"; next = this.#later?.pop())
       this.replies.push(undefined);
-    if (next !== undefined) this.#beginRequest(next);
-  }
-
-  #beginRequest(units: readonly Unit[]): void {
+    if (next === undefined) return;
     this.commands = [];
-    this.isWholeRound = false;
-    this.#transaction = undefined;
-    this.#hasBoundedRead = this.#hasReadOnlyScript = false;
-    // A unit that is sent alone has the limits that it would have without the proxy.
-    this.#mayBound = this.#clusterId !== undefined && units.length > 1;
-    for (const unit of units) this.add(unit);
+    for (const unit of next) this.add(unit);
   }
 
   /** Fails the current request. */

@@ -71,47 +71,29 @@ function* attempt(
   return failed;
 }
 
-const isHeld = (part: Part): boolean => part.isHeld;
-
-/** Runs the held units of one stage, after a part was refused that had to be silent. */
-function* runStage(caller: Caller, { parts, crossShardPart }: RoundPlan, stage: ReadonlySet<Command>): Task {
-  const resumed = parts.filter((part) => part.resume(stage));
-  yield* runParts(caller, resumed);
-  if (crossShardPart?.resume(stage) === true) yield* runParts(caller, [crossShardPart]);
-}
-
 /**
  * The plan's commands must be the only ones that the job has taken. Returns false if none has run, because their replies
- * are too large for one round. They are then back in the input.
+ * are too large for one round, or a silent round was refused. They are then back in the input.
  */
 export function* runRound(caller: Caller, plan: RoundPlan): Task<boolean> {
   const { input, shared, costs } = caller;
-  const { parts, crossShardPart, partOf } = plan;
-  const { isPinned } = input;
+  const { concurrent, crossShard } = plan.parts;
   const fromMs = shared.env.monotonicMs();
-  const whole = parts.length === 1 && crossShardPart === undefined ? parts[0] : undefined;
-  if (whole !== undefined) whole.isWholeRound = true;
-  yield* runParts(caller, parts);
-  if (whole?.replies.length === 0 && !whole.isHeld) {
+  yield* runParts(caller, concurrent);
+  if (concurrent[0]?.replies.length === 0) {
     input.putBack(input.taken);
     input.forgetTaken();
     return false;
   }
-  if (parts.some(isHeld)) crossShardPart?.hold();
-  else if (crossShardPart !== undefined) yield* runParts(caller, [crossShardPart]);
-  if (parts.length > 0 || crossShardPart !== undefined)
+  if (crossShard !== undefined) yield* runParts(caller, [crossShard]);
+  if (concurrent.length > 0 || crossShard !== undefined)
     costs.onRoundEnd(shared.env.monotonicMs() - fromMs, plan.longWrites, shared.order.fastestWriteMs);
   shared.counts.orderedCommands += plan.orderedCommands;
-  const hasStages = parts.some(isHeld) || crossShardPart?.isHeld === true;
-  const replies: (Frame | undefined)[] = [];
-  for (const end of hasStages ? [...plan.stageStarts, partOf.length] : [partOf.length]) {
-    const from = replies.length;
-    if (hasStages) yield* runStage(caller, plan, new Set(input.taken.slice(from, end)));
-    for (let at = from; at < end; at += 1) replies.push(partOf[at]?.takeReply());
-    if (plan.hasKeylessCommands) yield* runLateCommands(caller, replies);
-    // The late messages have their replies, so they keep no later stage on the proxy's node.
-    if (hasStages) input.isPinned = isPinned;
-  }
+  const replies = plan.partOf
+    .toReversed()
+    .map((part) => part?.replies.pop())
+    .reverse();
+  if (replies.includes(undefined)) yield* runLateCommands(caller, replies);
   for (let at = 0; at < replies.length; at += 1) deliver(caller, input.taken[at] as Command, replies[at] as Frame);
   costs.onRoundReplies(replies as Frame[]);
   caller.upstream.clearCacheIfInDoubt();
