@@ -412,7 +412,7 @@ const unavailableReply = ({ stopped, corruption }: Replica): ErrorReply =>
  * Whether the request is a write that needs a higher format level than the shard has. A replica that runs an older
  * version might be unable to apply it. Reads never need a higher level, because they are not logged.
  */
-const needsHigherLevel = ({ stateMachine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
+const needsHigherLevel = ({ stateMachine }: Replica, { spec }: Request, args: readonly Uint8Array[]): boolean =>
   spec.flags.includes("write") && !fitsLevel(stateMachine.level, spec, args);
 
 const levelTooLowError = (why: string): ErrorReply =>

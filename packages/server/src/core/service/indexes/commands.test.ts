@@ -64,7 +64,7 @@ test.each(["no", "slot", "yes"])("with ordered-pipelines %s, searches overlap an
 });
 
 test("the commands are refused where they cannot run, each with its reason", () => {
-  const { client, node } = indexedWorld(0);
+  const { client } = indexedWorld(0);
   const lines = [CREATE.join(" "), "FT.SEARCH i *", "FT.INFO i", "FT._LIST", "FT.DROPINDEX i", "FT.DROP i KEEPDOCS"];
   lines.push("FT.AGGREGATE i *", "FT.CURSOR READ i 1");
   lines.push("FT.ALTER i SCHEMA ADD u TAG", "FT.ALIASADD a i", "FT.ALIASUPDATE a i", "FT.ALIASDEL a", "FT.TAGVALS i t");

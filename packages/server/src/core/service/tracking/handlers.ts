@@ -15,7 +15,6 @@ import {
   SYNTAX_ERROR,
   word,
 } from "../../execution/commands/index.ts";
-import type { NodeApi } from "../../node/index.ts";
 import { CONNECTION_PREFIXES_MAX, NODE_PREFIXES_MAX, PREFIX_BYTES_MAX } from "./prefix-table.ts";
 import type { Tracker, TrackingClient } from "./tracker.ts";
 import type { Tracking } from "./tracking.ts";
@@ -28,7 +27,6 @@ const DISABLE_FIRST = "before disabling tracking for this client, and then re-en
 
 interface Sources {
   readonly tracking: Tracking;
-  readonly node: Pick<NodeApi, "requestLimits">;
   clientById(id: number): TrackingClient | undefined;
 }
 
@@ -88,7 +86,7 @@ function conflictOf({ flags, prefixes }: Arguments, tracker: Tracker | undefined
 }
 
 function setTracking(args: readonly Uint8Array[], client: TrackingClient, sources: Sources): Reply | AsyncReply {
-  const { tracking, node } = sources;
+  const { tracking } = sources;
   const given = parseOptions(args, sources);
   if ("type" in given) return given;
   const state = word(args[0] as Uint8Array);

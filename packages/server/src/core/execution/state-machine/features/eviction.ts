@@ -74,7 +74,7 @@ export class EvictionFeature implements ShardFeature<"evictKey"> {
   leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[] {
     const { eviction } = node;
     if (eviction === undefined) return [];
-    const { keyspace, counts, context, level } = this.state;
+    const { keyspace, counts, context } = this.state;
     let evictor: KeyEvictor | undefined;
     const stop = (): void => {
       evictor?.stop();

@@ -47,7 +47,7 @@ export const declaredKeysOf = (
   args: readonly Uint8Array[],
 ): readonly Uint8Array[] => (spec.keysIn === undefined ? keysAt(spec.keys, args) : spec.keysIn(args));
 
-export const exceedsKeyLimit = ({ length }: Uint8Array): boolean => length > KEY_BYTES_MAX;
+const exceedsKeyLimit = ({ length }: Uint8Array): boolean => length > KEY_BYTES_MAX;
 
 /**
  * Returns the keys of a command, without the entries of a script's KEYS that are too long to name a row. The caller must
