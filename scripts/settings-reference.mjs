@@ -1,11 +1,11 @@
 // The sections of docs/run/configuration.md on the settings of CONFIG SET.
 import { code, tableRow } from "./markdown.mjs";
 
-export function clusterSettingsSection({ CLUSTER_SETTINGS, NEW_CLUSTER_SETTINGS, PRESET_SETTINGS, SAFE_SETTINGS }) {
+export function clusterSettingsSection({ CLUSTER_SETTINGS, PRESET_SETTINGS, SAFE_SETTINGS }) {
   const rows = Object.entries(CLUSTER_SETTINGS).map(([field, setting]) => {
     const { name, syntax, help, page } = setting;
     const shown = (value) => code(syntax.format(value));
-    const inCluster = SAFE_SETTINGS[field] ?? NEW_CLUSTER_SETTINGS[field] ?? setting.default;
+    const inCluster = SAFE_SETTINGS[field] ?? setting.default;
     const inRedis = PRESET_SETTINGS.redis[field] ?? inCluster;
     const defaults = [
       shown(inRedis),

@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from "vitest";
 import {
   clusterSettingsOf,
   formatClusterSettings,
-  NEW_CLUSTER_SETTINGS,
   PRESET_SETTINGS,
   SAFE_SETTINGS,
 } from "../../packages/server/src/core/replication/cluster/index.ts";
@@ -13,7 +12,7 @@ import { type Address, ENTRY_POINTS, newPlace } from "../harness/entry-points.ts
 
 const SETTINGS = Object.fromEntries(
   formatClusterSettings(
-    clusterSettingsOf({ settings: { ...NEW_CLUSTER_SETTINGS, ...SAFE_SETTINGS, ...PRESET_SETTINGS.redis } }),
+    clusterSettingsOf({ settings: { ...SAFE_SETTINGS, ...PRESET_SETTINGS.redis } }),
   ),
 );
 const lacksHelm = spawnSync("helm", ["version"]).error !== undefined && process.env["SHERD_REQUIRE_HELM"] !== "1";

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import {
   clusterSettingsOf,
   formatClusterSettings,
-  NEW_CLUSTER_SETTINGS,
   PRESET_SETTINGS,
 } from "../../core/replication/cluster/index.ts";
 import type { Store } from "../data/index.ts";
@@ -33,7 +32,7 @@ test("the backup of a read-only cluster does not make its target read-only", () 
 });
 
 const OF_TARGET = formatClusterSettings(
-  clusterSettingsOf({ settings: { ...NEW_CLUSTER_SETTINGS, ...PRESET_SETTINGS.redis } }),
+  clusterSettingsOf({ settings: PRESET_SETTINGS.redis }),
 );
 
 test("a setting that was never set changes nothing in the target, and is not reported", () => {
