@@ -1,11 +1,12 @@
 // Checks the layering that ARCHITECTURE.md describes. It reports imports of a higher layer, imports that bypass a
 // module's index.ts or leave core, and import cycles, including those of types only. The compiler keeps Node's types
-// out of core. It also reports comparisons of format levels outside the files that manage levels, and errors that
-// promise "no effect" without going through core/execution/commands/machinery/replies/outcome.ts.
+// out of core. It also reports the uses of format levels that level-uses.mjs forbids, and errors that promise
+// "no effect" without going through core/execution/commands/machinery/replies/outcome.ts.
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { cyclesIn } from "./cycles.mjs";
+import { levelProblemsIn } from "./level-uses.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const server = join(root, "packages/server/src");
@@ -304,39 +305,6 @@ function problemOf(file, target) {
   return relative(server, file).startsWith("core/") ? problemInCore(file, target) : problemOutside(file, target);
 }
 
-/** The files that store, exchange, raise or report format levels. All others ask for a rule of core/base/rules.ts. */
-const MAY_COMPARE_LEVELS = new Set([
-  "cli/cluster.ts",
-  "core/base/level.ts",
-  "core/base/rules.ts",
-  "core/execution/commands/machinery/spec/level.ts",
-  "core/execution/state-machine/level-state.ts",
-  "core/replication/cluster/directory-levels.ts",
-  "core/replication/upgrade/upgrade.ts",
-  "core/transport/codec.ts",
-  "core/transport/levels.ts",
-  "daemon/identity.ts",
-  "status/status-summary.ts",
-]);
-const FIXED_LEVEL = String.raw`(?:\bLEVEL_(?:\d+|NEWEST)\b|firstLevelOf\([^)]*\))`;
-const ANY_LEVEL = String.raw`(?:[lL]evel(?:Of\([^)]*\)|\.current)?|\binForce|levels\??\.\w+)`;
-const LEVEL_COMPARISON = new RegExp(
-  [
-    String.raw`${FIXED_LEVEL}\)? (?:[<>]=?|[=!]==) (?!undefined)`,
-    ` (?:[<>]=?|[=!]==) ${FIXED_LEVEL}`,
-    `${ANY_LEVEL} (?:[<>]=? |[=!]== [1-9])`,
-    String.raw` [<>]=? [\w.#?]*${ANY_LEVEL}(?![\w.])`,
-  ].join("|"),
-);
-
-function levelComparisonsIn(file) {
-  if (MAY_COMPARE_LEVELS.has(relative(server, file))) return [];
-  const lines = readFileSync(file, "utf8").split("\n");
-  return lines.flatMap((line, at) =>
-    LEVEL_COMPARISON.test(line) ? [`${relative(root, file)}:${at + 1}: compares format levels: use a named rule`] : [],
-  );
-}
-
 /** In these files, a retryable error is the result of a command that has run, and its session stores it. */
 const STORES_RETRYABLE_ERRORS = new Set([
   "core/execution/commands/families/keys/expiry-suspension.ts",
@@ -375,7 +343,9 @@ const problems = [];
 const graph = new Map();
 for (const file of [...sources(server), ...sources(page)]) {
   if (isTest(file)) continue;
-  problems.push(...levelComparisonsIn(file), ...uncheckedErrorsIn(file), ...uncheckedRequestsIn(file));
+  for (const { line, problem } of levelProblemsIn(relative(server, file), readFileSync(file, "utf8")))
+    problems.push(`${relative(root, file)}:${line}: ${problem}`);
+  problems.push(...uncheckedErrorsIn(file), ...uncheckedRequestsIn(file));
   const targets = importsOf(file);
   for (const target of targets) {
     const problem = problemOf(file, target);

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { ARCHIVED_LEVELS, expectAnswers, expectRestores, inAnyOrder, OldDirectory } from "../harness/old-directory.ts";
 import type { Answer } from "../harness/single-node.ts";
 
-test("a data directory of level 1 opens whole, and stays so when the upgrade is finished", async () => {
+test("a data directory of level 1 opens whole, and stays so when its tables are converted", async () => {
   const directory = new OldDirectory(1);
   // Keys and values are bytes as Latin-1. `ends` is the reply to PEXPIRETIME.
   const keys = directory.json<{ key: string; value: string; ends: number }[]>("keys.json");
@@ -22,7 +22,6 @@ test("a data directory of level 1 opens whole, and stays so when the upgrade is 
     expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
   };
   await expectDataIntact();
-  await directory.finishUpgrade();
   redis = await directory.convert(tables);
   await expectDataIntact();
 });
@@ -37,7 +36,6 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
   let redis = await directory.start();
   const expectDataIntact = (): Promise<void> => expectAnswers(redis, directory.json("answers.json"));
   await expectDataIntact();
-  await directory.finishUpgrade();
   redis = await directory.convert(tables);
   await expectDataIntact();
 
@@ -57,7 +55,6 @@ test("a data directory of level 3 with moved slots opens whole, and the backup o
   const tables = directory.tables();
   let redis = await directory.start();
   await expectAnswers(redis, [...answers, afterBackup]);
-  await directory.finishUpgrade();
   redis = await directory.convert(tables);
   await expectAnswers(redis, [...answers, afterBackup]);
 
@@ -110,20 +107,3 @@ test.each(["0.9.0", "0.10.0"])(
 test.each(ARCHIVED_LEVELS)("an archive and a backup of level %i restore what that release has served", (level) =>
   expectRestores(level),
 );
-
-test("no table is compressed until the upgrade is finished", async () => {
-  const directory = new OldDirectory(3);
-  const redis = await directory.start();
-  const largest = (): number => Math.max(...directory.tables().values());
-  const keys = ["a", "b", "c", "d"].map((name) => `repetitive:${name}`);
-  for (const key of keys) await redis.set(key, "x".repeat(1_000_000));
-  expect(await directory.compact()).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
-  await expect(redis.config("SET", "table-compression", "yes")).rejects.toThrow(/upgrade/);
-  await expect(redis.config("SET", "replica-copy-rate", "1mb")).rejects.toThrow(/level 7/);
-  await redis.call("SHERD.COMPACT", "START");
-  await expect.poll(() => redis.call("SHERD.COMPACT", "STATUS"), { timeout: 30_000 }).toContain('"ended"');
-  expect(largest()).toBeGreaterThan(1_000_000);
-  await directory.finishUpgrade();
-  expect(await directory.compact()).toMatchObject({ code: 0 });
-  await expect.poll(largest, { timeout: 30_000 }).toBeLessThan(1_000_000);
-});

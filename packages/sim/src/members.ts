@@ -115,7 +115,6 @@ export class Members {
   #varyReplicaCount(random: Random): void {
     if (this.#over) return;
     const again = (): void => this.#world.after(random.between(...STEP_MS), () => this.#varyReplicaCount(random));
-    if (!this.present.some(({ node }) => node?.rulesOf(META_GROUP).choosesReplicaCount)) return again();
     const ask = (count: number, done: () => void): void => {
       this.#copies = count;
       const make: ChangeMembers = (draft) =>

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { LEVEL_1, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
+import { LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../status/status-summary.ts";
 import { table } from "../terminal/text-table.ts";
 import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "./admin/client.ts";
@@ -70,7 +70,7 @@ async function upgrade(options: UpgradeOptions): Promise<Outcome> {
   }
   for await (const _ of polling({ timeoutMs: FINISH_MS_MAX })) {
     status = await client.status();
-    // The new coordinator must be able to serve the operator's next command.
+    // The coordinator of a cluster that has just been opened must be able to serve the operator's next command.
     if (isFinished(status) && status.coordinator?.leader !== undefined)
       return { ok: true, ...fieldsOf(status), lines: describe(status) };
   }
@@ -133,8 +133,8 @@ const fieldsOf = (status: ClusterStatus) => ({
   nodes: status.nodes.map(({ name, state, levels }) => ({
     name,
     state,
-    supportedLevel: state === "unreachable" ? undefined : (levels?.newest ?? LEVEL_1),
-    directoryLevel: state === "unreachable" ? undefined : (levels?.marked ?? LEVEL_1),
+    supportedLevel: levels?.newest,
+    directoryLevel: levels?.marked,
     problem: isFinished(status) ? undefined : whatIsMissing({ state, levels }),
   })),
 });
@@ -157,6 +157,6 @@ function describe(status: ClusterStatus): string[] {
 
 function whatIsMissing({ state, levels }: Pick<NodeSummary, "state" | "levels">): string | undefined {
   if (state === "unreachable") return "unreachable: start it or, if it is permanently lost, finish with --without";
-  if ((levels?.newest ?? LEVEL_1) >= LEVEL_NEWEST) return undefined;
+  if (levels !== undefined && levels.newest >= LEVEL_NEWEST) return undefined;
   return "runs an older version of sherd: restart it with this version";
 }

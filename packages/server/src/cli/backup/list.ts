@@ -16,7 +16,7 @@ export async function list(location: string, options: ReportOptions): Promise<Ex
     doubts,
   }));
   const text = describeRestorable(found);
-  const nothing = `${location} has no ${found.hasArchive ? "restorable time yet" : "backups"}.\n`;
+  const nothing = `${location} has no ${found.isArchive ? "restorable time yet" : "backups"}.\n`;
   const code = reporter.finish(text !== "", { timelines, backups: found.backups }, text || nothing);
   process.stderr.write(found.note);
   if (text !== "") process.stderr.write("This list is not checked for damage. `sherd backup --verify` does that.\n");

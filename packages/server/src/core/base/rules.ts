@@ -4,23 +4,21 @@ import { LEVEL_NEWEST, type Level } from "./level.ts";
 /**
  * The format level from which each rule holds. Code asks for a rule by its name instead of comparing levels. A rule of a
  * released level never changes, and a new rule needs an unreleased level.
+ *
+ * The rules up to LEVEL_SERVED_MIN hold wherever requests are served. They exist because old entries are still applied,
+ * from the tail of a log or from an archive, and must have the effects that they had. None can be deleted merely because
+ * the golden logs pass without it.
  */
 const FIRST_LEVELS = {
   // Level 2
   /** Databases other than 0 exist. */
   hasDatabases: 2,
-  /** The keys of a command may be in several slots of its shard. */
-  allowsKeysInSeveralSlots: 2,
   /** Hashes, lists, sets, sorted sets and streams exist, and a shard has hash seeds for them. */
   hasCollections: 2,
   /** Rows are loaded and charged for while each command runs, so a replica can pause inside an entry. */
   appliesCommandByCommand: 2,
   /** INCRBYFLOAT accepts numbers of 1e308 and above. */
   acceptsAllDoubles: 2,
-  /** Nodes can be added and removed, and replicas can be moved and rebuilt. */
-  changesMembership: 2,
-  /** An idle group stops sending heartbeats. */
-  quiescesIdleGroups: 2,
 
   // Level 3: stored values
   /** No two values get the same id, and a write repairs a value that may share its id (`btree/value-id.ts`). */
@@ -77,10 +75,6 @@ const FIRST_LEVELS = {
   countsReplacedExpiredKeyOnce: 3,
   /** WATCH notices SWAPDB, expired fields, and a missing key that was created and deleted. */
   watchesIndirectChanges: 3,
-  /** Clients can enable keyspace notifications. */
-  hasKeyspaceEvents: 3,
-  /** Clients can enable CLIENT TRACKING. */
-  hasClientTracking: 3,
 
   // Level 3: scripts
   /** Scripts run on the build of Lua that has the higher limits. */
@@ -101,8 +95,6 @@ const FIRST_LEVELS = {
   masksReservedScriptErrors: 3,
 
   // Level 3: sessions and the cluster
-  /** A session header says whether the session is a client's. */
-  flagsClientSessions: 3,
   /** A client session records when it was opened, and the sessions' clock is removed with the last one. */
   timesSessionsFromOpening: 3,
   /** A full session still accepts its oldest unacknowledged write. */
@@ -111,26 +103,6 @@ const FIRST_LEVELS = {
   hasCoordinator: 3,
   /** Slots can move between shards, with their client sessions. */
   movesSlots: 3,
-  /** The shards of a new cluster get the same hash seeds. */
-  sharesHashSeeds: 3,
-  /** The cluster map can describe a recovery from a lost quorum. */
-  recoversLostQuorum: 3,
-  /** A cluster that is created at this level starts with NEW_CLUSTER_SETTINGS. */
-  hasNewClusterSettings: 3,
-  /** A leader may serve reads under a lease. */
-  hasReadLeases: 3,
-  /** A forwarded read carries its sender's confirmation of the leader's term. */
-  confirmsTermInForwardedReads: 3,
-  /** A node answers the queries of its peers. */
-  answersPeerQueries: 3,
-  /** A node tells its peers that a long command blocks it. */
-  announcesBusyNodes: 3,
-
-  // Level 4: time
-  /** A leader lowers a log time that is far ahead of the clocks. */
-  lowersLogTime: 4,
-  /** A node that supports this level appends the offset of the recipient's clock to its hints. Older nodes ignore it. */
-  reportsClockOffsets: 4,
 
   // Level 4: expiry
   /** A cross-shard batch can suspend and resume expiry in a database. */
@@ -139,28 +111,8 @@ const FIRST_LEVELS = {
   // Level 4: replication and disk space
   /** Only a slot's owner opens a client session for it, or says that a session is unknown. */
   leavesSessionsToSlotOwner: 4,
-  /** A leader whose disk is nearly full logs scripts with a flag, which makes them fail only if they add data. */
-  runsScriptsOnFullDisk: 4,
   /** SSTables may have compressed blocks, and SHERD.COMPACT and the setting `table-compression` exist. */
   compressesTables: 4,
-  /** Replicas store and report their sizes, the map can have a ceiling, and logged commands say if it was exceeded. */
-  limitsDataSize: 4,
-
-  // Level 4: cross-shard batches
-  /** A batch may begin before the previous one has finished, and may leave all validation to its `prepare`. */
-  overlapsBatches: 4,
-  /** A request that flushes or swaps databases begins a batch, whose commit record names those databases. */
-  recordsChangedDatabases: 4,
-
-  // Level 4: pipelines
-  /** A read may be logged behind its connection's writes, and the first round of an atomic read needs no quorum. */
-  logsReads: 4,
-
-  // Level 4: commands that fail while they are applied
-  /** A node that supports this level exchanges reports on replicas that have stopped at a command. */
-  reportsFailedCommands: 4,
-  /** The cluster map can tell a shard to skip a command. */
-  skipsFailedCommands: 4,
 
   // Level 4: comparison of replicas
   /** A shard's leader compares the rows of the replicas, and the cluster map lists the mismatches. */
@@ -196,11 +148,6 @@ const FIRST_LEVELS = {
   /** JSON documents and Bloom filters exist, and RESTORE accepts them. */
   hasJsonAndBloomFilters: 4,
 
-  // Level 5: the size of the data
-  /** Under a policy that evicts, a leader's size report says whether it refuses writes. */
-  reportsRefusedWrites: 5,
-  /** The export of a cluster snapshot leaves out the holes of sparse values, in a form that older releases refuse. */
-  exportsSparseValues: 5,
   // Level 5: JSON paths and serialized values
   /** A JSON path fails if it has an operator that is not supported, or compares several values at once. */
   refusesAmbiguousJsonPaths: 5,
@@ -211,26 +158,6 @@ const FIRST_LEVELS = {
   // Level 5: escalation
   /** A shard's reply says whether it has escalated a command only because of another request. */
   reportsConflicts: 5,
-  // Level 5: continuous backup
-  /** An archiver can take back its restorable time, which lowers the time in the cluster map. */
-  withdrawsRestorableTime: 5,
-  // Level 5: slow and stuck disks
-  /** Nodes tell each other the state and the sync latency of their disks. */
-  reportsDiskHealth: 5,
-  // Level 5: restarts
-  /** A restarted node tells its peers which leadership it accepts next. */
-  pacesLeaderReturn: 5,
-  // Level 5: copysets
-  /** The membership can name the nodes to which an operator's rebalance moves each shard. */
-  hasReplicaTargets: 5,
-  // Level 5: split histories
-  /** Replicas store and exchange summaries of their logs, and the cluster map lists the splits that these reveal. */
-  comparesHistories: 5,
-  // Level 5: pipelines
-  /** The cluster's setting `ordered-pipelines` may be `slot`. */
-  ordersPipelinesBySlot: 5,
-  /** The coordinator tells the other nodes when it is saturated. */
-  reportsSaturation: 5,
   // Level 5: machines
   /** Nodes announce their machines, also without a restart, and replicas move apart if they share one. */
   hasMachines: 5,
@@ -238,23 +165,6 @@ const FIRST_LEVELS = {
   // Level 6: commands
   /** A whole score between 2^53 and 2^62 has its exact digits, instead of the fewest that identify it and then zeros. */
   keepsDigitsOfScores: 6,
-  /** The probe of a blocking pop has its own opcode. */
-  hasPopProbe: 6,
-  // Level 6: the RESP port as a single server
-  /** A node runs PUBSUB and CLIENT commands for its peers, and tells them how many subscribers got a message. */
-  answersClientQueries: 6,
-  // Level 6: cross-shard reads
-  /** The shards validate a cross-shard batch of reads outside their logs. */
-  validatesReadBatches: 6,
-  // Level 6: links
-  /** Nodes that support this level tell each other their routes and round trips, and relay each other's connections. */
-  relaysConnections: 6,
-  /** Nodes that support this level acknowledge bytes and fragment messages, so that small ones overtake bulk data. */
-  interleavesMessages: 6,
-  /** Nodes report their full links and the replies that they drop, so a late reply is not taken for a lost one. */
-  reportsFullLinks: 6,
-  /** Nodes send link reports, and one whose links to a quorum are unstable or slow gives up its leaderships. */
-  reportsLinkHealth: 6,
   // Level 6: standbys
   /** The setting `read-only` exists, shards can be fenced, and the cluster map records the time of a standby. */
   hasReadOnly: 6,
@@ -269,22 +179,6 @@ const FIRST_LEVELS = {
   pagesScans: 7,
   /** An entry of a script's KEYS may be longer than a key. The limit applies when the script uses it as one. */
   allowsDataInScriptKeys: 7,
-  // Level 7: snapshots
-  /** The chunks of a snapshot are compressed with LZ4 instead of deflate. */
-  hasLz4Snapshots: 7,
-  // Level 7: catching up
-  /** A leader whose WAL runs out of room for a lagging replica asks the other nodes to slow their clients. */
-  sendsWriteLimits: 7,
-  /** The setting `replica-copy-rate` exists. */
-  limitsCopyRate: 7,
-  // Level 7: presets
-  /** The cluster has the settings `resp-port-mode` and `close-when-cut-off`. */
-  storesNodeDefaults: 7,
-  // Level 7: membership
-  /** An operator can choose the number of replicas, and the membership records that choice. */
-  choosesReplicaCount: 7,
-  /** The membership lists the removed replicas that were intact. */
-  listsIntactReplicas: 7,
   // Level 7: counters in values
   /** A collection's page numbers wrap around, instead of running out. */
   wrapsPageNumbers: 7,
@@ -292,12 +186,6 @@ const FIRST_LEVELS = {
   checksStreamNumbers: 7,
   /** A write is refused before a collection's 32-bit element count can overflow. */
   limitsElementCount: 7,
-  // Level 7: backups
-  /** A read of a cluster snapshot may end among tombstones, with a key to continue after. */
-  yieldsSnapshotReads: 7,
-  // Level 7: standbys
-  /** SHERD.STANDBY DEMOTE exists, and the cluster map records it. */
-  recordsDemotion: 7,
   // Level 8: the proxy
   /** A script that calls one of the proxy's commands is told that it may not, instead of that it is unknown. */
   scriptsKnowProxyCommands: 8,
@@ -309,27 +197,15 @@ const FIRST_LEVELS = {
   chargesForBufferedPages: 8,
   /** XINFO STREAM FULL fails before it reads its entries if their number is too large for a reply. */
   refusesLargeStreamInfoEarly: 8,
-  // Level 8: admission control
-  /** A shard's leader tells the other nodes how many writes they may have in flight. */
-  sendsWriteBudgets: 8,
-  // Level 8: standbys
-  /** A demotion records the nodes of the other site, which the cluster's sentinels then name. */
-  namesOtherSite: 8,
   // Level 8: search
   /** The FT commands exist, and shards store the definitions of indexes beside the function libraries. */
   hasSearch: 8,
-  // Level 9: the comparison of replicas
-  /** The progress of a check records the term since which all replicas are known to have been equal. */
-  recordsEqualReplicas: 9,
   // Level 9: the time in scripts
   /** `TIME` has microseconds in a script, and gives no two runs on a key the same value. */
   givesScriptsDistinctTimes: 9,
   // Level 9: pub/sub
   /** A script that uses the result of PUBLISH or SPUBLISH, or calls PUBSUB NUMSUB or SHARDNUMSUB, gets real counts. */
   scriptsCountSubscribers: 9,
-  // Level 9: catching up
-  /** The unapplied entries may exceed the WAL's usual limit. Earlier releases load them all into memory when they start. */
-  keepsLongBacklogs: 9,
   // Level 9: streams
   /** XREAD and XREADGROUP return all entries or fail, instead of ending early, and XAUTOCLAIM has higher limits. */
   readsAllStreamEntries: 9,
@@ -341,18 +217,9 @@ const FIRST_LEVELS = {
   // Level 9: idle times
   /** The error of OBJECT IDLETIME in a write no longer says that idle times are not tracked. */
   tracksIdleTimes: 9,
-  // Level 9: search
-  /** The definition of an index may have SCORE_FIELD. */
-  hasScoreFields: 9,
   // Level 9: pipelines
   /** Any read for which `mayBeLogged` holds may be logged, within the limits of a logged read. */
   logsAnyRead: 9,
-  /** A transaction may have bounded commands, and has no effect if one exceeds the limits of a logged read or publishes. */
-  boundsRounds: 9,
-  /** The coordinator reports its commands to the shards' leaders, for the statistics of slots. */
-  reportsCoordinatorLoad: 9,
-  /** A write that may be long may join others at the coordinator, which returns it beyond the same limits. */
-  boundsJoinedWrites: 9,
   // Level 10: keyspace notifications
   /** All replicas record keyspace events, nodes check that they get all, and a `prepare` can mark dropped ones. */
   checksKeyEvents: 10,

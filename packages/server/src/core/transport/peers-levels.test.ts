@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_1, LEVEL_NEWEST } from "../base/index.ts";
+import { LEVEL_NEWEST, LEVEL_SERVED_MIN } from "../base/index.ts";
 import { NEW_DIRECTORY } from "../replication/cluster/index.ts";
 import type { TestNode } from "./testing/cluster.ts";
 import { expectAllUp, startAll, three } from "./testing/three.ts";
@@ -14,17 +14,17 @@ function restart(node: TestNode, all: readonly TestNode[], newest: number): void
   node.start(all.map((each) => each.planned()));
 }
 
-test("until the upgrade is finished, nodes of all versions are accepted, even by marked directories", () => {
+test("until the upgrade is finished, nodes of the last release are accepted, even by marked directories", () => {
   const { cluster, a, b, c, all } = three();
-  a.newest = LEVEL_1;
+  a.newest = LEVEL_SERVED_MIN;
   b.recorded = NEW_DIRECTORY;
   startAll(all);
   cluster.pass(1_000);
   expectAllUp(all);
-  for (const node of [a, c]) expect(node.recorded.directoryLevel).toBe(LEVEL_1);
+  for (const node of [a, c]) expect(node.recorded.directoryLevel).toBe(LEVEL_SERVED_MIN);
 });
 
-test("after the upgrade, an old node shuts down with advice; once upgraded, it marks its directory and is accepted", () => {
+test("after the upgrade, an old node shuts down; once upgraded, it marks its directory and is accepted", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(1_000);
@@ -34,13 +34,11 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
     node.recorded = FINISHED;
     restart(node, all, LEVEL_NEWEST);
   }
-  restart(c, all, LEVEL_1);
+  restart(c, all, LEVEL_SERVED_MIN);
   cluster.pass(1_000);
-  expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
+  expect(c.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
   expect(c.refusal).toMatch(
-    new RegExp(
-      `^Refused by [ab]: the cluster was upgraded to level ${LEVEL_NEWEST}, and node c .* start the version that the other nodes run`,
-    ),
+    new RegExp(`^Refused by [ab]: the cluster was upgraded to level ${LEVEL_NEWEST}, and node c runs`),
   );
   expect(a.events.filter((event) => event === "up c")).toHaveLength(1);
 
@@ -60,13 +58,13 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
 
 test("a connected node of an older version is refused when the upgrade is finished without it", () => {
   const { cluster, a, b, c, all } = three();
-  c.newest = LEVEL_1;
+  c.newest = LEVEL_SERVED_MIN;
   startAll(all);
   cluster.pass(1_000);
   expectAllUp(all);
   a.levels?.raise(LEVEL_NEWEST, []);
   cluster.pass(200);
-  expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
+  expect(c.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
   expect(a.isUp(b)).toBe(true);
 });
 
@@ -78,5 +76,19 @@ test("a node whose peers are of a later version learns from them that it is too 
   cluster.pass(1_000);
   expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
   expect(b.refusal).toMatch(`node b runs a version of sherd that supports only format level ${LEVEL_NEWEST}`);
-  expect(b.recorded.directoryLevel).toBe(LEVEL_1);
+  expect(b.recorded.directoryLevel).toBe(LEVEL_SERVED_MIN);
 });
+
+test.each([1, LEVEL_SERVED_MIN - 1])(
+  "a peer of level %i is refused with the step to take, and keeps running",
+  (level) => {
+    const { cluster, a, b, c, all } = three();
+    for (const node of all) node.recorded = { directoryLevel: level, minPeerLevel: level, deadNodes: [] };
+    c.newest = level;
+    startAll(all);
+    cluster.pass(2_000);
+    expect([a.isUp(b), a.isUp(c), b.isUp(c), c.refusal]).toEqual([true, false, false, undefined]);
+    expect(a.logs.join("\n")).toMatch(new RegExp(`node c .* level ${level}. Stop all nodes, and then start them`));
+    expect(all.map(({ recorded }) => recorded.directoryLevel)).toEqual([level, level, level]);
+  },
+);

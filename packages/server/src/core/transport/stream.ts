@@ -1,13 +1,4 @@
-import {
-  assert,
-  ByteWriter,
-  type ClusterId,
-  type ErrorCode,
-  LEVEL_1,
-  type Level,
-  type NodeId,
-  u32At,
-} from "../base/index.ts";
+import { assert, ByteWriter, type ClusterId, type ErrorCode, type Level, type NodeId, u32At } from "../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
 import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import { Challenge, type Keyring } from "./challenge.ts";
@@ -119,8 +110,8 @@ export class PeerStream implements ConnectionHandler {
   /** The cluster ids in the hello that this node sent and in the hello that it received. */
   sentClusterId: ClusterId | undefined;
   receivedClusterId: ClusterId | undefined;
-  /** The highest format level that the peer supports. */
-  peerLevel: Level = LEVEL_1;
+  /** The highest format level that the peer supports. Release 0.1.0 does not tell. */
+  peerLevel: Level = 1;
   /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
   startedMs: number;
   /** True while the connection applies backpressure. Nothing may be written until it drains. */

@@ -49,7 +49,7 @@ const onlyOneState = (file: string): SherdError =>
   });
 
 export interface Listing extends Restorable {
-  readonly hasArchive: boolean;
+  readonly isArchive: boolean;
   /** Lines about the timelines that may have writes which later ones lack. */
   readonly note: string;
 }
@@ -58,7 +58,7 @@ export async function listBackups(location: string): Promise<Listing> {
   const found = await survey(location);
   if (found === undefined) throw onlyOneState(location);
   const { catalog, ...restorable } = found;
-  return { ...restorable, hasArchive: !catalog.isEmpty, note: describeOlderTimelines(catalog, found.spans) };
+  return { ...restorable, isArchive: !catalog.isEmpty, note: describeOlderTimelines(catalog, found.spans) };
 }
 
 export async function findBackup(location: string, options: ChoiceOptions, monitor: Monitor): Promise<Backup> {

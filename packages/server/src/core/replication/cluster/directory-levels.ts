@@ -20,14 +20,11 @@ export interface NodeLevels extends RecordedLevels {
   readonly inForce: Level;
 }
 
-/** The levels of a directory that release 0.1.0 created and can still open. */
-export const LEVEL_1_DIRECTORY: RecordedLevels = { directoryLevel: LEVEL_1, minPeerLevel: LEVEL_1, deadNodes: [] };
-/**
- * The levels of a new directory. Other nodes of its cluster may run release 0.1.0, so peers of any level are accepted.
- */
+/** The levels of a new directory. It requires no level of its peers before it knows that of its cluster. */
 export const NEW_DIRECTORY: RecordedLevels = {
-  ...LEVEL_1_DIRECTORY,
   directoryLevel: LEVEL_NEWEST,
+  minPeerLevel: LEVEL_1,
+  deadNodes: [],
   createdLevel: LEVEL_NEWEST,
 };
 

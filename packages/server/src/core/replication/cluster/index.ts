@@ -43,7 +43,6 @@ export { type GroupStep, nextSteps } from "./controller.ts";
 export { planCopysets } from "./copysets.ts";
 export {
   DirectoryLevels,
-  LEVEL_1_DIRECTORY,
   NEW_DIRECTORY,
   type NodeLevels,
   type RecordedLevels,

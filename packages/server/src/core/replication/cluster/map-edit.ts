@@ -133,7 +133,7 @@ export function editMap(
   return {
     ...grown,
     version,
-    ...(edit.skips !== undefined && rulesAt(level).skipsFailedCommands && { skips: edit.skips }),
+    ...(edit.skips !== undefined && { skips: edit.skips }),
     ...(lastBackupAtMs !== undefined && { lastBackupAtMs }),
     ...(archives !== undefined && rulesAt(level).hasArchive && { archives: archives ?? undefined }),
     ...(edit.comparison !== undefined && { comparison: edit.comparison }),

@@ -7,6 +7,7 @@ import {
   type DirectoryId,
   directoryId,
   LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
   type Level,
   type NodeId,
   nodeId,
@@ -17,7 +18,6 @@ import {
   type ClusterMap,
   DirectoryLevels,
   emptyMap,
-  LEVEL_1_DIRECTORY,
   type NodeAddresses,
   type NodeInfo,
   type RecordedLevels,
@@ -72,7 +72,7 @@ export class TestNode {
   advertised: string | undefined;
   files = new Map<string, Uint8Array>();
   peers: Peers | undefined;
-  recorded: RecordedLevels = LEVEL_1_DIRECTORY;
+  recorded: RecordedLevels = { directoryLevel: LEVEL_SERVED_MIN, minPeerLevel: LEVEL_SERVED_MIN, deadNodes: [] };
   /** The highest format level that the running version supports. */
   newest: Level = LEVEL_NEWEST;
   levels: DirectoryLevels | undefined;

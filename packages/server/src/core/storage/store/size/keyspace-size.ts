@@ -31,7 +31,7 @@ export class KeyspaceSize {
     this.#systemRows = systemRows;
   }
 
-  /** Stores the sizes from now on, and has unknown ones counted. This needs the rule `limitsDataSize`. */
+  /** Stores the sizes from now on, and has unknown ones counted. */
   maintain(): void {
     if (this.isMaintained) return;
     this.isMaintained = true;

@@ -1,0 +1,1 @@
+export function levelProblemsIn(name: string, text: string): { line: number; problem: string }[];
