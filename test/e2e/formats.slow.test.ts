@@ -30,7 +30,7 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
   const directory = new OldDirectory(2);
   expect(await directory.check()).toMatchObject({
     code: 1,
-    output: expect.stringMatching(/\{t\}b.* has the same value id .*\{t\}c.*upgrade --finish/),
+    output: expect.stringMatching(/\{t\}b.* has the same value id .*\{t\}c.*with this version/),
   });
   const tables = directory.tables();
   let redis = await directory.start();

@@ -34,7 +34,7 @@ test("the summary counts each corrupt key once, and apart from the keys at risk"
     labels: ["corrupt", "corrupt", "corrupt", "at risk", "at risk"],
     isOk: false,
     summary:
-      "1 corrupt key, 2 intact keys at risk until the upgrade is finished, 1 other problem; checked 9 keys, 4 of them with 12 pages\n",
+      "1 corrupt key, 2 intact keys at risk until the upgrade, 1 other problem; checked 9 keys, 4 of them with 12 pages\n",
   });
 });
 
