@@ -1,5 +1,5 @@
 /** Writes files that only their owner can read. Each appears whole or not at all, and is synced. */
-import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { chmodSync, existsSync, linkSync, mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncDirectory, writeFileDurably } from "../daemon/durable-file.ts";
 import { readTextFile } from "../platform/text-file.ts";
@@ -23,8 +23,17 @@ export function replaceFile(path: string, text: string, mode: number = PRIVATE):
   chmodSync(path, mode);
 }
 
-/** Returns the file's text, after creating the file if it is missing. */
+/** Returns the file's text, after creating the file if it is missing. Unlike a rename, a link never replaces a file. */
 export function keepOrCreate(path: string, initialText: () => string): string {
-  if (!existsSync(path)) replaceFile(path, initialText());
+  if (!existsSync(path)) {
+    const draft = `${path}~${process.pid}`;
+    try {
+      replaceFile(draft, initialText());
+      linkSync(draft, path);
+    } finally {
+      rmSync(draft, { force: true });
+    }
+    syncDirectory(dirname(path));
+  }
   return readSetupFile(path);
 }
