@@ -38,5 +38,5 @@ export const LOG_READ_CODEC = {
   },
 };
 
-/** As the time of a lease, it says that the reported time is no longer restorable. Older nodes ignore it as an old time. */
+/** As the time of a lease, it says that the reported time is no longer restorable. */
 export const TIME_WITHDRAWN = 1;

@@ -6,7 +6,6 @@ export interface PeerStatus {
   readonly node: NodeId;
   /** True if the link is established in both directions. */
   readonly up: boolean;
-  /** Nodes before 0.6.0 do not report this. */
   readonly link?: LinkHealth | undefined;
 }
 

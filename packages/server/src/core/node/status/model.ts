@@ -230,13 +230,13 @@ export interface GroupStatus {
   readonly damaged: string | undefined;
   /** The command before which the replica has stopped, if any. The replica keeps its data and votes, but does not serve. */
   readonly failedCommand?: FailedCommand | undefined;
-  /** Undefined for the meta group, for a vote-only replica, and below format level 4. */
+  /** Undefined for the meta group and for a vote-only replica. */
   readonly check?: CheckStatus | undefined;
   /** The copies to other replicas, if this one leads and has any. */
   readonly copies?: readonly CopyStatus[] | undefined;
   /** The compressed bytes of the snapshots that the replica has received since the node started, if any. */
   readonly receivedBytes?: number | undefined;
-  /** The voters in the replica's Raft configuration. A joint one has two sets. Nodes before 0.5.0 do not report this. */
+  /** The voters in the replica's Raft configuration. A joint one has two sets. */
   readonly voterSets?: readonly (readonly ReplicaId[])[] | undefined;
   /** Undefined unless the replica has search indexes. */
   readonly indexes?: IndexState | undefined;

@@ -30,7 +30,6 @@ export interface NodeStatus {
   readonly numbers: Readonly<Record<string, number>>;
   /** The reasons why the node is not ready, and any other abnormal conditions. */
   readonly problems: readonly Problem[];
-  /** Nodes of older releases do not have this. */
   readonly dataSize?: DataSizeStatus;
   /** Only the node that coordinates a move of slots has this. */
   readonly move?: MoveState;
@@ -46,11 +45,11 @@ export interface NodeStatus {
   readonly indexes?: readonly IndexReport[];
   /** Only a node with TLS has this. */
   readonly certificates?: readonly CertificateStatus[];
-  /** The mode in effect. It is missing until the node has the current cluster map, and before 0.7.0. */
+  /** The mode in effect. It is missing until the node has the current cluster map. */
   readonly respPortMode?: RespPortMode;
-  /** The node's setting of this name. It is missing before 0.7.0. */
+  /** The node's setting of this name. */
   readonly reportedRole?: StatusModel["reportedRole"];
-  /** It is missing until the node has the current users, and in 0.9.0 and older. */
+  /** It is missing until the node has the current users. */
   readonly setup?: SetupStatus;
 }
 

@@ -70,15 +70,15 @@ export interface MapEdit {
   readonly skips?: readonly CommandSkip[];
   /** Records a backup. */
   readonly lastBackupAtMs?: number;
-  /** Replaces the list of archives, or removes it if it is null. It needs format level 4. */
+  /** Replaces the list of archives, or removes it if it is null. */
   readonly archives?: NonNullable<ClusterMap["archives"]> | null;
-  /** Replaces the record of the comparison of replicas. It needs format level 4. */
+  /** Replaces the record of the comparison of replicas. */
   readonly comparison?: ComparisonRecord;
-  /** Replaces the state of the standby, or removes it if it is null. It needs format level 6. */
+  /** Replaces the state of the standby, or removes it if it is null. */
   readonly standby?: NonNullable<ClusterMap["standby"]> | null;
-  /** Records a demotion, which lasts until an edit turns `read-only` off. It needs format level 7. */
+  /** Records a demotion, which lasts until an edit turns `read-only` off. */
   readonly demote?: true;
-  /** Goes with `demote`. It needs format level 8. */
+  /** Goes with `demote`. */
   readonly otherSite?: readonly RespEndpoint[];
 }
 

@@ -18,9 +18,9 @@ const FORMAT = 1;
  * The format of a map with users. A version without ACL support must reject such a map, or it would admit every client.
  */
 const FORMAT_WITH_USERS = 2;
-/** The format of a map whose membership has changed, with or without users. Requires format level 2. */
+/** The format of a map whose membership has changed, with or without users. */
 const FORMAT_WITH_MEMBERS = 3;
-/** The format of a map with slotless shards or settings, with or without the other parts. Requires format level 3. */
+/** The format of a map with slotless shards or settings, with or without the other parts. */
 const FORMAT_EDITED = 4;
 
 export function emptyMap(clusterId: ClusterId): ClusterMap {

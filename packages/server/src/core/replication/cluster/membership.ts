@@ -82,7 +82,7 @@ export function shardInfoOf({ shards, slotlessShards }: ClusterMap, group: Group
   return shards.find((shard) => shard.group === group) ?? slotlessShards?.find((shard) => shard.group === group);
 }
 
-/** The coordinator's shard. It is added once every shard is at format level 3, and stays for ever. */
+/** The coordinator's shard. It is added before the cluster serves, and stays for ever. */
 export const coordinatorOf = (map: ClusterMap): GroupId | undefined => map.coordinator;
 
 export function placementsOf(map: ClusterMap): Placement[] {

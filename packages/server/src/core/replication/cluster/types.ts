@@ -35,7 +35,7 @@ export interface NodeInfo {
   readonly directory: DirectoryId | undefined;
   /** Nodes of one zone may fail together. A node without a zone counts as a zone of its own. */
   readonly zone?: string | undefined;
-  /** The machine that the node has declared, which needs format level 5. `machineOf` also covers nodes without one. */
+  /** The machine that the node has declared. `machineOf` also covers nodes without one. */
   readonly machine?: string | undefined;
 }
 
@@ -154,7 +154,7 @@ export interface Membership {
   readonly version: number;
   /** The replication factor: replicas per shard, provided that there are enough nodes. */
   readonly copies: number;
-  /** An operator has set `copies`, so joining nodes do not raise it. It needs format level 7. */
+  /** An operator has set `copies`, so joining nodes do not raise it. */
   readonly areCopiesChosen?: true | undefined;
   /** A node that is unreachable for this long is replaced automatically. Undefined disables automatic replacement. */
   readonly replaceAfterMs?: number | undefined;
@@ -165,13 +165,13 @@ export interface Membership {
   readonly removed: readonly ReplicaId[];
   /**
    * Those of `removed` that were neither corrupt nor in a shard with a listed mismatch, so that their removal was no
-   * repair. It needs format level 7.
+   * repair.
    */
   readonly removedIntact?: readonly ReplicaId[] | undefined;
   /** Permanently removed nodes, newest last. All peers refuse them. */
   readonly former: readonly NodeId[];
   readonly tokens: readonly JoinToken[];
-  /** The shards that an operator's rebalance of the replicas has yet to move. It needs format level 5. */
+  /** The shards that an operator's rebalance of the replicas has yet to move. */
   readonly targets?: readonly ReplicaTarget[] | undefined;
 }
 
@@ -228,7 +228,7 @@ export interface ClusterMap {
   readonly metaReplicas: readonly ReplicaInfo[];
   /** The shards that own slots. Clients are shown only these. */
   readonly shards: readonly ShardInfo[];
-  /** The shards that own no slots. Undefined until the first one is added, which needs format level 3. */
+  /** The shards that own no slots. Undefined until the first one is added. */
   readonly slotlessShards?: readonly ShardInfo[] | undefined;
   /** The slotless shard whose leader coordinates requests over several shards. */
   readonly coordinator?: GroupId | undefined;
@@ -243,27 +243,27 @@ export interface ClusterMap {
   readonly layout?: readonly OwnedSlots[] | undefined;
   readonly firstLayout?: readonly SlotAssignment[] | undefined;
   readonly reshard?: ReshardPlan | undefined;
-  /** The Unix time of the data in the latest backup. Undefined until one is recorded, which needs format level 3. */
+  /** The Unix time of the data in the latest backup. Undefined until one is recorded. */
   readonly lastBackupAtMs?: number | undefined;
-  /** Present while the cluster is a standby, from format level 6 on. */
+  /** Present while the cluster is a standby. */
   readonly standby?: StandbyState | undefined;
   /** Set when a standby is opened for writes, until the cluster becomes a standby again. */
   readonly wasStandby?: true | undefined;
-  /** The map version of the latest SHERD.STANDBY DEMOTE, until `read-only` is turned off. It needs format level 7. */
+  /** The map version of the latest SHERD.STANDBY DEMOTE, until `read-only` is turned off. */
   readonly demotedAt?: number | undefined;
-  /** The nodes to which a demoted cluster sends its Sentinel clients. Every demotion from format level 8 on sets it. */
+  /** The nodes to which a demoted cluster sends its Sentinel clients. Every new demotion sets it. */
   readonly otherSite?: readonly RespEndpoint[] | undefined;
   /**
    * The destinations of continuous backups, each with a recent value of its newest restorable time, or 0 if there is none
-   * yet. Undefined unless the cluster is archived, which needs format level 4.
+   * yet. Undefined unless the cluster is archived.
    */
   readonly archives?: readonly (readonly [lease: string, restorableToMs: number])[] | undefined;
-  /** It needs format level 4. Read it with `comparisonOf`. */
+  /** Read it with `comparisonOf`. */
   readonly comparison?: ComparisonRecord | undefined;
   /** Undefined until a shard has been removed. */
   readonly lastRemoval?: ShardRemoval | undefined;
   readonly recovery?: Recovery | undefined;
-  /** Oldest first. Undefined until an operator asks to skip a command, which needs format level 4. */
+  /** Oldest first. Undefined until an operator asks to skip a command. */
   readonly skips?: readonly CommandSkip[] | undefined;
   /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;

@@ -11,7 +11,7 @@ const QUICK_BUILD_MS = 500;
 const SLOW_BUILD_MS = 1_500;
 /** After a very quick build, a range grows by at most this factor. */
 const GROWTH_MAX = 8;
-/** A longer build must not stop the move. A destination of release 0.8.0 also reports that of a new index. */
+/** A longer build must not stop the move. */
 const WAIT_MS_MAX = 10_000;
 
 /**

@@ -2,10 +2,7 @@ import { type GroupId, hashSlotOf, SLOT_COUNT, type Slot } from "../../base/inde
 import type { OwnedRange, SlotReport } from "../../execution/state-machine/index.ts";
 import type { SlotAssignment } from "../cluster/index.ts";
 
-/**
- * The maximum number of slots in one move. A failed move starts again, which favours small moves. But older releases of
- * `@sherd/client` open a session for each range of slots that they see, which favours few moves.
- */
+/** The maximum number of slots in one move. A failed move starts again, so it should be small. */
 const MOVE_SLOTS_MAX = 2_048;
 
 /** A range of slots that has to go from one shard to another. */

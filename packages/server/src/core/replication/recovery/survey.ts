@@ -17,7 +17,7 @@ export interface ReplicaSurvey {
   /** False if it is corrupt, or still waits for its first snapshot. */
   readonly hasRows: boolean;
   readonly canVote: boolean;
-  /** It has committed entries that its leader lacks. Nodes of earlier releases do not report this. */
+  /** It has committed entries that its leader lacks. */
   readonly hasDiverged?: boolean;
   readonly keys: number;
   readonly logTimeMs: number;

@@ -33,8 +33,7 @@ export interface MoveLimits {
 export const EXPORT_IDLE_MS = 60_000;
 
 export const MOVE_LIMITS: MoveLimits = {
-  // Older releases of the client open new sessions after each handover. At the default rate, this size gives about one
-  // handover in 30 s.
+  // At the default rate, this size gives about one handover in 30 s.
   rangeBytes: 1024 * 1024 * 1024,
   firstIndexedRangeKeys: 128,
   gcItemsMax: 16_384,
