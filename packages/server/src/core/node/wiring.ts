@@ -107,6 +107,7 @@ export interface NodeComponents {
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
+  readonly membership: MembershipController;
   readonly peerClients: PeerClients;
   readonly pubsub: NumberedPubSub;
   readonly queries: PeerQueries;

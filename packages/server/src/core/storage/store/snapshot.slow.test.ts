@@ -282,7 +282,8 @@ describe("receiving a snapshot", () => {
     const snapshotOf = (value: string): [Uint8Array, Uint8Array] => {
       const other = new World();
       const foreign = makeKeyspace(other);
-      put(foreign, 1, { a: value });
+      // The value must be compressible: each row ends with its own CRC, so it does not change that of a plain chunk.
+      put(foreign, 1, { a: value.repeat(200) });
       return chunksOf(other, foreign) as [Uint8Array, Uint8Array];
     };
     const [first, last] = snapshotOf("1");

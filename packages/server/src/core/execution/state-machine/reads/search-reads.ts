@@ -46,7 +46,7 @@ export interface SearchRequest {
   readonly mayBeUnwanted?: boolean | undefined;
   /** How much of the search's timeout has passed. */
   readonly waitedMs?: number | undefined;
-  /** As in `SearchOptions`. Releases before 0.10.0 neither send nor read this. */
+  /** As in `SearchOptions`. */
   readonly isForClient?: boolean | undefined;
 }
 
@@ -73,11 +73,11 @@ export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
     measures: readList(input, readText),
     tagsOf: readFlag(input) ? readText(input) : undefined,
     needsAll: readFlag(input),
-    marksJsonTypes: input.remaining > 0 && readFlag(input),
-    needsCurrentIndex: input.remaining > 0 && readFlag(input),
-    mayBeUnwanted: input.remaining > 0 && readFlag(input),
-    waitedMs: input.remaining > 0 ? input.f64() : 0,
-    isForClient: input.remaining > 0 && readFlag(input),
+    marksJsonTypes: readFlag(input),
+    needsCurrentIndex: readFlag(input),
+    mayBeUnwanted: readFlag(input),
+    waitedMs: input.f64(),
+    isForClient: readFlag(input),
   }),
 );
 

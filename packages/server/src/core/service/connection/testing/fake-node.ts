@@ -167,12 +167,10 @@ export class FakeNode implements NodeApi {
     new ReplyMemory(this.replyLimits),
   );
   readonly #writeCosts: WriteCostEstimator = new WriteCostEstimator({
-    env: { monotonicMs: () => this.nowMs },
     admission: this.admission,
     shardOf: (slot) => this.shardOf(slot),
     replicaOf: () => ({
       stateMachine: {
-        level: LEVEL_NEWEST,
         keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length },
       },
     }),
