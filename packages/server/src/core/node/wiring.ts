@@ -315,7 +315,6 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const forRouting = { ...withPeers, elections, coordinator, fullLinks, fullDiskHandover: leadership.fullDiskHandover };
   const routing: Routing = new Routing(forRouting, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, routing });
-  const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
   const cluster = {
     ...withPeers,
     bootstrapBarrier,
@@ -330,7 +329,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     fullLinks,
     movedSlots: new MovedSlotRouter({ ...base, routing }),
     mapChanges,
-    membership: new MembershipController({ ...base, hints, propose }),
+    membership: new MembershipController({ ...base, hints, propose: (...args) => mapChanges.proposeMembers(...args) }),
     ...wireFailedCommands({ ...base, disk: options.disk, hints, coordinator, mapChanges }),
     ...wireBackups({ ...base, mapChanges }),
     eviction: new ClusterEviction({ ...base, mapChanges }),

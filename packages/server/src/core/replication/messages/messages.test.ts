@@ -1,4 +1,3 @@
-import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteReader, groupId, index, nodeId, replicaId, slot, term, utf8Bytes } from "../../base/index.ts";
 import { type Reply, ScriptCalls, scriptCallsOf } from "../../execution/commands/index.ts";

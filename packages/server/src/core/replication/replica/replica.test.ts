@@ -32,7 +32,6 @@ import { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
 const SET = commandByName(latin1Bytes("set")) as CommandSpec;
-const APPEND = commandByName(latin1Bytes("append")) as CommandSpec;
 
 /**
  * A leader with a fake Raft core, which answers proposals when the test says so. Rerouted writes are submitted again,

@@ -50,7 +50,6 @@ const announcement = (given: object): Uint8Array =>
 const admitted = (given: Partial<Forward>): ReturnType<typeof validateForward> =>
   validateForward(forward(given), commandByOpcode);
 
-const SHARD = groupId(1);
 const PAGE = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(9), keysMax: 10, pattern: utf8Bytes("*") });
 
 test("what any replica can apply is admitted", () => {
