@@ -1,11 +1,19 @@
 import { createHash, type Hash } from "node:crypto";
-import { inflateRawSync } from "node:zlib";
-import { ByteReader, latin1 } from "sherd/core/base";
+import { assert, ByteReader, latin1 } from "sherd/core/base";
 import { classOfRaw, contentOfRaw, decodeRawRow, logicalBytesOf, nameOfRaw, RowClass } from "sherd/core/storage/store";
+import { lz4 } from "sherd/platform/leveldb";
 import { Violation } from "../world/index.ts";
 
 /** The positions of fields in a chunk (docs/formats/snapshot.md). */
-const [FLAGS_AT, DATABASE_AT, BODY_AT] = [9, 10, 24];
+const [FLAGS_AT, DATABASE_AT, PLAIN_BYTES_AT, BODY_AT] = [9, 10, 20, 24];
+
+/** A body that compression would not shorten is stored as it is. */
+function plainBodyOf(chunk: Uint8Array): Uint8Array {
+  const [body, plainBytes] = [chunk.subarray(BODY_AT), new ByteReader(chunk, PLAIN_BYTES_AT).u32()];
+  const plain = body.length === plainBytes ? body : lz4.decompress(body, plainBytes);
+  assert(plain !== undefined, "a chunk that a store has just written can be read");
+  return plain;
+}
 
 /** Hashes the rows of a snapshot that all replicas must agree on, and counts their logical bytes again. */
 export class SnapshotRows {
@@ -20,7 +28,7 @@ export class SnapshotRows {
     const database = chunk[DATABASE_AT] as number;
     const slots = this.#counted.get(database) ?? new Map<number, number>();
     this.#counted.set(database, slots);
-    for (const input = new ByteReader(inflateRawSync(chunk.subarray(BODY_AT))); input.remaining > 0; ) {
+    for (const input = new ByteReader(plainBodyOf(chunk)); input.remaining > 0; ) {
       const [keyBytes, valueBytes] = [input.u16(), input.u32()];
       const raw = { key: input.take(keyBytes), value: input.take(valueBytes), isValid: true };
       const [name, number] = classOfRaw(raw) === RowClass.system ? latin1(nameOfRaw(raw)).split(":") : [];
