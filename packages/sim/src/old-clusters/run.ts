@@ -1,4 +1,5 @@
 import { isServedLevel, LEVEL_NEWEST, MIB, setCounterSource } from "sherd/core/base";
+import type { Node } from "sherd/core/node";
 import { placementsOf } from "sherd/core/replication/cluster";
 import { Harness, NO_COMPARISON, namedSituation, type Setup } from "../harness.ts";
 import { reliableNetwork } from "../network/index.ts";
@@ -16,6 +17,7 @@ const PATIENCE = { invariant: "a killed migration continues", msMax: 60_000, pol
 const START_DELAYS_MS = [0, 30, 500, 4_000] as const;
 const FAULT_MS = [0, 3_000] as const;
 const FAULT_COUNTS = [2, 3, 4, 5] as const;
+const RAISE_DELAYS_MS = [0, 300, 1_500] as const;
 const DOWNTIME_MS = 60_000;
 
 /** One node may never start, or fail as soon as another has marked its directory. Only the first needs an operator. */
@@ -90,6 +92,7 @@ class Run extends Harness {
       host.loadDirectory(recording.directoryOf(host.name));
       host.clocks.wallOffsetMs = recording.killedMs + DOWNTIME_MS - world.age.wallStartMs;
       host.onNode.push(() => checker.awaited.delete(host.name));
+      host.onNode.push((node) => this.#delayRaise(node));
       host.onEnded = () => this.#startAfter(host, this.#random.between(...FAULT_MS));
     }
   }
@@ -125,6 +128,17 @@ class Run extends Harness {
       host.start();
       this.#onStep("start", host);
     });
+  }
+
+  /** A raise usually follows an election at once. Late hints can delay it, and other work must then keep waiting. */
+  #delayRaise(node: Node): void {
+    const { upgrade } = node.components;
+    const [raiseLevels, delayMs] = [upgrade.raiseLevels.bind(upgrade), this.#random.pick(RAISE_DELAYS_MS)];
+    let dueMs: number | undefined;
+    upgrade.raiseLevels = () => {
+      if ([...node.replicas()].some(({ leads }) => leads)) dueMs ??= this.world.nowMs + delayMs;
+      if (this.world.nowMs >= (dueMs ?? 0)) raiseLevels();
+    };
   }
 
   #loseVictim(): void {
