@@ -21,8 +21,6 @@ function* filesIn(directory: string): Generator<string> {
 const files = [...filesIn(root)];
 const pages = files.filter((path) => path.endsWith(".md"));
 const textOf = (path: string): string => readFileSync(path, "utf8");
-/** A page with the title "Moved" only keeps an old link working. */
-const currentPages = pages.filter((path) => !textOf(path).startsWith("# Moved\n"));
 const withoutCode = (text: string): string =>
   text.replaceAll(/^```.*?^```$/gms, "").replaceAll(/`[^`\n]*`/g, (code) => code.replaceAll(/[[\]()]/g, ""));
 
@@ -88,14 +86,14 @@ test("every page of the manual can be reached from the README", () => {
   for (const page of reached) {
     for (const { from, to } of links) if (from === page && to.endsWith(".md")) reached.add(to);
   }
-  const manual = currentPages.filter((path) => relative(root, path).startsWith("docs"));
+  const manual = pages.filter((path) => relative(root, path).startsWith("docs"));
   expect(manual.filter((path) => !reached.has(path)).map((path) => relative(root, path))).toEqual([]);
 });
 
 test("the index lists every page of the manual but the formats, which have their own", () => {
   const index = join(root, "docs/README.md");
   const listed = new Set(links.filter(({ from }) => from === index).map(({ to }) => to));
-  const unlisted = currentPages.filter((path) => !listed.has(path)).map((path) => relative(root, path));
+  const unlisted = pages.filter((path) => !listed.has(path)).map((path) => relative(root, path));
   expect(unlisted.filter((path) => /^docs\/(?!formats\/|README)/.test(path))).toEqual([]);
 });
 

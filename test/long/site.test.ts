@@ -93,13 +93,12 @@ test("the first result for a name is its definition", async () => {
   }
 });
 
-test("text stays text, links work as on GitHub, and a moved page is neither listed nor found, and internals are not found", async () => {
+test("text stays text, links work as on GitHub, and internals are not found", async () => {
   const text = "<bytes> {{ 1 + 1 }} user:100:name {tag}";
   const { code, output, directory } = await buildWith({
     "README.md": "# Manual\n\n## Start\n\n- [Design](inside/design.md)\n- [New](new.md)\n",
     "inside/design.md": "# Design\n\nIt counts bytes.\n",
     "new.md": `# New\n\n<!-- A comment. -->\n\n${text}\n\n## 2. \`A.B\` & c\n\n\`{{ a }}\` [up](#2-ab--c) [file](../packages/site/package.json)\n`,
-    "old.md": "# Moved\n\nSee the [bytes](new.md).\n",
   });
   expect(code, output).toBe(0);
   const page = await open(directory);

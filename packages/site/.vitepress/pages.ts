@@ -18,9 +18,6 @@ export const nameOf = (file: string): string => pathIn(ROOT, file);
 export const textOf = (file: string): string => readFileSync(file, "utf8");
 export const isPage = (file: string): boolean => file.startsWith(DOCS + sep) && file.endsWith(".md");
 
-/** A page with the title "Moved" only keeps an old link working. */
-export const isMoved = (text: string): boolean => text.startsWith("# Moved\n");
-
 export const allPages = (): string[] =>
   readdirSync(DOCS, { recursive: true, encoding: "utf8" })
     .map((name) => join(DOCS, name))

@@ -5,7 +5,6 @@
 import { slug } from "github-slugger";
 import type { DefaultTheme, MarkdownRenderer } from "vitepress";
 import type { Token } from "./markdown.ts";
-import { isMoved } from "./pages.ts";
 
 interface Result {
   anchor: string;
@@ -79,7 +78,7 @@ function resultsIn(tokens: Token[]): Result[] {
 export const search: DefaultTheme.LocalSearchOptions = {
   // VitePress passes the string from the first function to the second. Tokens are easier to split than HTML.
   _render: (text, env, md) =>
-    JSON.stringify(isMoved(text) || INTERNAL_PAGE.test(env.relativePath) ? [] : resultsIn(md.parse(text, env))),
+    JSON.stringify(INTERNAL_PAGE.test(env.relativePath) ? [] : resultsIn(md.parse(text, env))),
   miniSearch: {
     _splitIntoSections: (_, results) => JSON.parse(results) as Result[],
     options: {

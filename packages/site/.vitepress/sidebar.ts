@@ -1,7 +1,7 @@
 /** Derives the sidebar from the manual's index, so that the list of pages stands once. */
 import { basename, dirname, join, resolve } from "node:path";
 import type { DefaultTheme } from "vitepress";
-import { addressOf, allPages, DOCS, isMoved, isPage, nameOf, textOf } from "./pages.ts";
+import { addressOf, allPages, DOCS, isPage, nameOf, textOf } from "./pages.ts";
 
 type Item = DefaultTheme.SidebarItem;
 
@@ -24,7 +24,7 @@ export function sidebar(): Item[] {
   const itemsOf = (links: ReturnType<typeof linksIn>): Item[] =>
     links.flatMap(({ label, file }) => {
       const link = addressOf(file);
-      if (link === undefined || listed.has(file) || isMoved(textOf(file))) return [];
+      if (link === undefined || listed.has(file)) return [];
       listed.add(file);
       if (!isPage(file) || basename(file) !== "README.md") return [{ text: label, link }];
       const inFolder = linksIn(textOf(file), file).filter((other) => dirname(other.file) === dirname(file));
@@ -44,7 +44,7 @@ export function sidebar(): Item[] {
     const [text = "", ...entries] = section.split(/\n(?! )/);
     return { text, collapsed: at > 0, items: entries.flatMap(itemsOfEntry) };
   });
-  const missing = allPages().filter((page) => !listed.has(page) && !isMoved(textOf(page)));
+  const missing = allPages().filter((page) => !listed.has(page));
   if (missing.length > 0) throw new Error(`${nameOf(INDEX)} does not list ${missing.map(nameOf).join(", ")}.`);
   return groups;
 }
