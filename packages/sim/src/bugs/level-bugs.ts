@@ -24,16 +24,37 @@ const levelOfNode: Sabotage = {
   },
 };
 
-/** The coordinator does not wait for the shards to follow it to a new format level. */
-const coordinatorAhead: Sabotage = {
-  node(node) {
-    node.components.upgrade.isBehindCoordinator = () => false;
+const FOLLOW_DELAY_MS = 300;
+
+/** The shards do not follow the coordinator to the newest level at once. */
+const lateShards = (): Sabotage => ({
+  node(node, { world }) {
+    const { upgrade } = node.components;
+    const raiseLevels = upgrade.raiseLevels.bind(upgrade);
+    let dueMs: number | undefined;
+    upgrade.raiseLevels = () => {
+      const { coordinator } = node.map;
+      if (coordinator !== undefined && upgrade.levelOfGroup(coordinator) === LEVEL_NEWEST)
+        dueMs ??= world.nowMs + FOLLOW_DELAY_MS;
+      if (world.nowMs >= (dueMs ?? 0)) raiseLevels();
+    };
     return node;
   },
-};
+});
 
-/** A replica takes requests although its group has not raised its level. */
-const servesAnyLevel: Sabotage = {
+/** The meta group's leader proposes its own node's writes at once, although the group has not raised its level. */
+const proposesAtAnyLevel: Sabotage = {
+  node(node) {
+    const { routing } = node.components;
+    const route = routing.route.bind(routing);
+    routing.route = (group, request, args) => {
+      const replica = node.replicaOf(group);
+      if (group !== META_GROUP || replica?.leads !== true || !request.spec.flags.includes("write"))
+        route(group, request, args);
+      else replica.requests.submitWrite(request, args);
+    };
+    return node;
+  },
   patch() {
     const { prototype } = ReplicaRequests;
     const original = Object.getOwnPropertyDescriptor(prototype, "hasServedLevel") as PropertyDescriptor;
@@ -54,7 +75,8 @@ export const levelBugs: readonly Bug[] = [
   {
     name: "coordinator-ahead",
     what: "the coordinator sends rows of a new format level to a shard that has not reached it",
-    make: () => coordinatorAhead,
+    make: () => patched(Upgrade, () => ({ isBehindCoordinator: () => false })),
+    timing: lateShards,
     profile: "last-upgrade",
     workloads: ["transactions"],
     commandNames: ["set"],
@@ -79,7 +101,7 @@ export const levelBugs: readonly Bug[] = [
   {
     name: "proposal-before-raise",
     what: "a leader proposes other entries before it has raised the level of an old log",
-    make: () => servesAnyLevel,
+    make: () => proposesAtAnyLevel,
     profile: OLD_CLUSTERS,
     engine: "leveldb",
     breaks: "only the raise is appended to a log of an old level",
