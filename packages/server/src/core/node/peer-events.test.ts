@@ -47,6 +47,8 @@ beforeEach(() => {
     recovery: { intercepts: () => false },
     routing: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },
+    broadcast: { receive: (published: unknown) => taken.push(published) },
+    peerClients: { reply: take },
     replicas: new Map([[GROUP, replica]]),
   } as unknown as PeerEventsDependencies;
   messages = new PeerEvents(deps);
@@ -58,6 +60,7 @@ test.each<[string, Uint8Array]>([
   ["an empty one", new Uint8Array(0)],
   ["one of an unknown kind", new Uint8Array([99])],
   ["one that ends too early", forward.subarray(0, forward.length - 1)],
+  ["a pub/sub message for an unknown kind of channel", new Uint8Array([8, 2, 0, 0, 0, 0])],
   ["a map that is not JSON", encodeMapMessage(utf8Bytes("{"))],
   ["a map that is nothing", encodeMapMessage(utf8Bytes("null"))],
   ["a map without nodes", encodeMapMessage(utf8Bytes(JSON.stringify({ format: 1, clusterId: "a".repeat(40) })))],
@@ -91,4 +94,12 @@ test("messages for an unknown group or for an earlier replica are dropped silent
     [3, new Uint8Array([6])],
     [PEER, { id: 8, reply: undefined }],
   ]);
+});
+
+test("the unnumbered pub/sub messages of a 0.10.0 node are delivered, and counted if it asks", () => {
+  const body = [1, 4, 0, 0, 0, ...utf8Bytes("newshello")];
+  const published = { sharded: true, channel: utf8Bytes("news"), message: utf8Bytes("hello") };
+  messages.onMessage(PEER, new Uint8Array([8, ...body]));
+  messages.onMessage(PEER, new Uint8Array([96, 7, 0, 0, 0, 0, 0, 0, 0, ...body]));
+  expect([taken, warned]).toEqual([[published, published, [PEER, 7, 2]], 0]);
 });

@@ -18,6 +18,7 @@ import type { Replica } from "../replication/replica/index.ts";
 import type { FullLinks, Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { Broadcast } from "./broadcast.ts";
 import type { BacklogLimit, WriteLimiter } from "./catch-up/index.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
@@ -54,6 +55,7 @@ export interface PeerEventsDependencies {
   readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
   readonly recovery: Pick<RecoveryAgent, "isHalted" | "intercepts">;
+  readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly membership: MembershipController;
   readonly peerClients: PeerClients;
@@ -76,7 +78,10 @@ type MessageForClients =
   | KeyEventMessage
   | NumberedMessage
   | Extract<PeerMessage, { tag: typeof MessageTag.writeBudgets }>
-  | Extract<PeerMessage, { tag: (typeof MessageTag)["clientQuery" | "clientReply" | "writeLimit"] }>;
+  | Extract<
+      PeerMessage,
+      { tag: (typeof MessageTag)["published" | "countedPublished" | "clientQuery" | "clientReply" | "writeLimit"] }
+    >;
 
 /**
  * Handles the events of the transport. Each message from another node is decoded and passed to the component that it is
@@ -257,6 +262,10 @@ export class PeerEvents implements PeerLinksHandler {
   #dispatchForClients(from: NodeId, message: MessageForClients): void {
     const deps = this.#deps;
     switch (message.tag) {
+      case MessageTag.published:
+        return void deps.broadcast.receive(message.published);
+      case MessageTag.countedPublished:
+        return deps.peerClients.reply(from, message.id, deps.broadcast.receive(message.published));
       case MessageTag.nodePublished:
       case MessageTag.shardPublished:
       case MessageTag.shardPositions:

@@ -1,6 +1,7 @@
 import {
   ByteReader,
   ByteWriter,
+  CHANNEL_BYTES_MAX,
   DATABASES,
   type GroupId,
   groupId,
@@ -9,6 +10,7 @@ import {
   type Level,
   type NodeId,
   nodeId,
+  PUBLISHED_BYTES_MAX,
   type ReplicaId,
   replicaId,
   smallBytes,
@@ -140,6 +142,8 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.coordinatorSaturated }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
+  | { readonly tag: typeof MessageTag.published; readonly published: Published }
+  | { readonly tag: typeof MessageTag.countedPublished; readonly id: number; readonly published: Published }
   | { readonly tag: typeof MessageTag.busy; readonly notice: BusyNotice }
   | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage }
   | { readonly tag: typeof MessageTag.part; readonly part: MessagePart };
@@ -199,6 +203,10 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag };
     case MessageTag.map:
       return { tag, map: decodeMap(input.take(input.remaining), "a peer's message") };
+    case MessageTag.published:
+      return { tag, published: decodePublished(input) };
+    case MessageTag.countedPublished:
+      return { tag, id: input.u64(), published: decodePublished(input) };
     case MessageTag.members:
       return { tag, members: decodeMembers(input.take(input.remaining)) };
     case MessageTag.busy:
@@ -435,4 +443,16 @@ function decodeMembers(bytes: Uint8Array): MembersMessage {
     (step === undefined || (step.mark !== undefined && (step.kind === "transfer" || step.change !== undefined)));
   if (!isValid) throw new RangeError("an invalid membership message");
   return { ...(reports && { reports }), ...(step && { step }), ...(damaged && { damaged }) };
+}
+
+/** Returns views of the input. */
+function decodePublished(input: ByteReader): Published {
+  const space = input.u8();
+  if (space > 1) throw new RangeError(`a Pub/Sub message for an unknown channel kind ${space}`);
+  const channel = input.block();
+  const message = input.take(input.remaining);
+  if (channel.length > CHANNEL_BYTES_MAX || message.length > PUBLISHED_BYTES_MAX) {
+    throw new RangeError(`a Pub/Sub message of ${message.length} bytes for a channel name of ${channel.length} bytes`);
+  }
+  return { sharded: space === 1, channel, message };
 }

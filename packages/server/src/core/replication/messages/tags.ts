@@ -1,6 +1,6 @@
 /**
  * The kinds of messages between nodes (docs/formats/messages.md). The values are part of the wire format: never reuse
- * one, including the retired 8 and 96.
+ * one.
  */
 export const MessageTag = {
   raft: 1,
@@ -10,6 +10,8 @@ export const MessageTag = {
   hints: 5,
   mapRequest: 6,
   map: 7,
+  /** Only 0.10.0 sends this and `countedPublished`. It numbers its messages only with `respPortMode: single`. */
+  published: 8,
   members: 9,
   part: 10,
   replyPull: 40,
@@ -23,6 +25,7 @@ export const MessageTag = {
   query: 90,
   queryReply: 91,
   clientQuery: 95,
+  countedPublished: 96,
   clientReply: 97,
   nodePublished: 100,
   shardPublished: 101,
