@@ -109,7 +109,7 @@ export class RecoveryAgent implements RecoveryControl {
   }
 
   get mustOpenFirst(): boolean {
-    return !this.isHalted && !isServedLevel(this.#options.levels.recorded.directoryLevel);
+    return !this.isHalted && this.#options.levels.isOld;
   }
 
   survey(): NodeSurvey {

@@ -1,4 +1,4 @@
-import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../../base/index.ts";
+import { isServedLevel, LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../../base/index.ts";
 
 /** The format levels that are recorded in a data directory. Recording a level there is called marking the directory. */
 export interface RecordedLevels {
@@ -52,6 +52,15 @@ export class DirectoryLevels {
   /** The lowest format level that a peer must support in order to connect. */
   get minPeerLevel(): Level {
     return this.#recorded.minPeerLevel;
+  }
+
+  /**
+   * True while the directory or its cluster has a level that is not served. A node that was added to a cluster before its
+   * upgrade was finished has a newer directory than the cluster. A new directory does not know its cluster's level yet.
+   */
+  get isOld(): boolean {
+    const { directoryLevel, minPeerLevel } = this.#recorded;
+    return !isServedLevel(minPeerLevel === LEVEL_1 ? directoryLevel : minPeerLevel);
   }
 
   /**

@@ -20,7 +20,7 @@ const LOADING = noEffectError(
 /**
  * Brings a cluster to a format level that this release serves.
  *
- * A data directory of an old level is left as it is until all members run this release, or the operator has named the
+ * A data directory of an old cluster is left as it is until all members run this release, or the operator has named the
  * lost ones (`Upgrade.finish`). Its replicas do not start, so the old release can still open it. The node then marks
  * the directory, and the replicas apply the tails of their logs by the old rules. The first proposal of each leader
  * raises the level.
@@ -47,14 +47,14 @@ export class Opening {
 
   /** True while an old release may still open the directory. The node must then change neither its WAL nor its store. */
   get isWaiting(): boolean {
-    return !isServedLevel(this.#directory.recorded.directoryLevel);
+    return this.#directory.isOld;
   }
 
   /** Says what the node waits for, and what the operator can do. Undefined unless `isWaiting`. */
   get waitingReason(): string | undefined {
     if (!this.isWaiting) return undefined;
     const names = this.#missingMembers().join(", ");
-    const what = `the data directory has format level ${this.#directory.recorded.directoryLevel}, so it opens only when all nodes run this version`;
+    const what = `the cluster has format level ${this.#directory.minPeerLevel}, so it opens only when all nodes run this version`;
     if (names === "") return what;
     return `${what}: stop ${names} and start this version there. For a node that is lost for good, run \`sherd cluster upgrade --finish --without NAME\`. Until then, the old version can still open the directory`;
   }
@@ -71,7 +71,11 @@ export class Opening {
     // A node that has not received its first map does not know the members.
     if (this.isWaiting && map.current.nodes.has(self) && this.#missingMembers().length === 0)
       this.#directory.raise(this.#directory.newest, []);
-    if (this.isWaiting) return false;
+    if (this.isWaiting) {
+      // A new directory learns its cluster's level only from a peer.
+      this.refusal = LOADING;
+      return false;
+    }
     const waiting = this.#waiting;
     this.#waiting = [];
     // The peers must mark their directories before they get a message from these replicas.

@@ -363,5 +363,25 @@ test("new directories in an old cluster raise no level while an old node is miss
   const [a, b] = ["a", "b"].map((name) => new Side(name, { ...NEW_DIRECTORY, minPeerLevel: 2 })) as [Side, Side];
   a.nowMs = 60_000;
   talk(a, b);
+  a.upgrade.raiseLevels();
   expect(a.raised).toEqual([]);
+});
+
+test("a node that 0.10.0 has added to a cluster of an old level waits like the others, and opens without a lost one", () => {
+  const added = { ...markedAt(2), directoryLevel: LEVEL_SERVED_MIN };
+  const [a, b] = ["a", "b"].map((name) => new Side(name, added)) as [Side, Side];
+  talk(a, b);
+  expect([a.isStarted, a.opening.refusal?.kind]).toEqual([false, "LOADING"]);
+  expect(a.opening.waitingReason).toMatch(/format level 2, .* stop c /);
+  expect(a.finish("c")).toBeUndefined();
+  talk(a, b);
+  talk(a, b);
+  expect([a.isStarted, b.isStarted, a.raised.length]).toEqual([true, true, GROUPS.length]);
+});
+
+test("a new directory refuses clients once it learns that its cluster has an old level", () => {
+  const [a, b] = [new Side("a", NEW_DIRECTORY), new Side("b", markedAt(LEVEL_3))];
+  expect(a.opening.refusal).toBeUndefined();
+  talk(a, b);
+  expect(a.opening.refusal?.kind).toBe("LOADING");
 });
