@@ -171,7 +171,7 @@ class Lane {
         // Another lane may have opened a session meanwhile. The redundant one is left to expire.
         if (!this.#shared.sessions.has(scope)) this.#shared.sessions.set(scope, { id, last: base, open: new Set() });
         this.#begin(operation);
-        // The session table is full, or nodes of an older release do not support client sessions.
+        // The session table is full.
       } else this.#end(operation, "refused");
       return true;
     });

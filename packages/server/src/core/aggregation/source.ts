@@ -21,7 +21,7 @@ export class CutText extends Error {
   override readonly name = "CutText";
 }
 
-/** `mark` is a `JsonMark`. It is empty for other types, in a hash, and in the reply of a shard of release 0.8.0. */
+/** `mark` is a `JsonMark`. It is empty for other types, and in a hash. */
 type Convert = (text: string, mark: string) => Value;
 
 /** The index has a `measure` in its immutable view. A `stored` value needs a read of the key. */

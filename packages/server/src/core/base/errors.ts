@@ -76,7 +76,8 @@ export const errorCatalogue = {
   // --- Peers
   SHERD_PEER_OTHER_CLUSTER:
     "The node at this address belongs to another cluster. Check the cluster file and the addresses. To add a node to that cluster, start it with `sherd node --join`. If it replaces a lost node, run `sherd cluster replace NAME` first.",
-  SHERD_PEER_VERSION: "A peer uses another version of the peer protocol. Upgrade the older node.",
+  SHERD_PEER_VERSION:
+    "A peer runs a version that cannot work with this one. Upgrade the older node. From 0.9.0 or older, stop all nodes first (docs/guide/upgrade.md).",
   SHERD_LEVEL_TOO_LOW:
     "The cluster uses formats that this version does not support. The node's data is intact. Start the node on the same directory, with the version that the other nodes run (docs/guide/upgrade.md).",
   SHERD_LEVEL_NOT_YET:

@@ -18,8 +18,7 @@ export interface PeerLinks {
   sendParts(to: NodeId, parts: readonly Uint8Array[]): void;
   /**
    * Tells all peers that this node is alive while a long command keeps it from sending heartbeats. The small message
-   * goes out at once, ahead of all queued messages, to the nodes that support format level 3. This may be called in the
-   * middle of a command.
+   * goes out at once, ahead of all queued messages. This may be called in the middle of a command.
    *
    * With `isBlocked`, the receivers tolerate silence for longer, until the next call without it. A message with
    * `isBlocked` may be lost. The last one without it arrives unless the link goes down.

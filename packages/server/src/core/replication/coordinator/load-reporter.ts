@@ -45,7 +45,6 @@ export class LoadReporter {
     counts.misses += keyMisses;
   }
 
-  /** Without `isUnderstood`, some nodes may be of a release that refuses reports, and the counts are dropped. */
   tick(): void {
     if (this.#unreported.size === 0) return;
     const { env, map } = this.#deps;

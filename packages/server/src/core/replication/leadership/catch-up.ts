@@ -36,9 +36,7 @@ function startRound(known: ReportedIndexes): void {
 export class CatchUp {
   readonly #reported: Map<GroupId, ReportedIndexes> = new Map();
 
-  /**
-   * Records a leader's hint. `last` is undefined if the leader's version does not report it, and is then treated as 0.
-   */
+  /** Records the last index in a leader's hint. */
   heard(group: GroupId, reported: Index): void {
     const known = this.#reported.get(group);
     if (known === undefined) {

@@ -46,7 +46,7 @@ export class Quiescence {
     this.#sinceMs.delete(node);
   }
 
-  /** Call every tick. `isSupported` is true if all nodes run a version that supports quiescence. */
+  /** Call every tick. */
   tick(map: ClusterMap, self: NodeId, nowMs: number): void {
     if (map !== this.#map) this.#indexMembers(map, self);
     this.heard(self, nowMs);

@@ -56,8 +56,8 @@ const MISSING_AFTER_MS = 3_000;
 export class Upgrade {
   readonly #deps: UpgradeDependencies;
   readonly #directory: DirectoryLevels;
-  /** The levels that each node last reported. The value is undefined for a running node that predates format levels. */
-  readonly #reported: Map<NodeId, NodeLevels | undefined> = new Map();
+  /** The levels that each node last reported. */
+  readonly #reported: Map<NodeId, NodeLevels> = new Map();
   /** Replicas that have proposed a higher level and do not know the outcome yet. */
   readonly #proposed: Set<Replica> = new Set();
   /** Whether the peers should hear of a raised level before the next periodic hints. */
@@ -162,10 +162,10 @@ export class Upgrade {
     return local?.leads === true ? local.stateMachine.level : this.#reportedLevelOf(coordinator);
   }
 
-  onReport(from: NodeId, levels: NodeLevels | undefined, hashSeeds?: readonly [number, number]): void {
+  onReport(from: NodeId, levels: NodeLevels, hashSeeds?: readonly [number, number]): void {
     if (hashSeeds !== undefined && hashSeeds[0] < this.#hashSeeds[0]) this.#hashSeeds = hashSeeds;
     this.#reported.set(from, levels);
-    if (levels !== undefined) this.#directory.raise(levels.minPeerLevel, levels.deadNodes);
+    this.#directory.raise(levels.minPeerLevel, levels.deadNodes);
   }
 
   /**
@@ -175,7 +175,7 @@ export class Upgrade {
   linkDown(node: NodeId): void {
     this.#linkDownAtMs.set(node, this.#deps.env.monotonicMs());
     const reported = this.#reported.get(node);
-    if (reported === undefined || reported.directoryLevel < this.#directory.newest) this.#reported.delete(node);
+    if (reported !== undefined && reported.directoryLevel < this.#directory.newest) this.#reported.delete(node);
   }
 
   /**
@@ -225,7 +225,7 @@ export class Upgrade {
    */
   obstacleTo(level: Level): string | undefined {
     const others = [...this.#deps.map.current.nodes.values()].filter(({ id }) => id !== this.#deps.self);
-    const old = others.find(({ id }) => this.#reported.has(id) && (this.#reported.get(id)?.newest ?? LEVEL_1) < level);
+    const old = others.find(({ id }) => (this.#reported.get(id)?.newest ?? level) < level);
     if (old !== undefined) {
       return `${old.name} runs an older version of sherd: restart it with this version, then run \`sherd cluster upgrade --finish\``;
     }
@@ -237,8 +237,7 @@ export class Upgrade {
     }
     // The operator has finished the upgrade. The other nodes mark their directories as soon as they hear of that.
     if (this.#directory.recorded.minPeerLevel >= level) return undefined;
-    const isMarked = (id: NodeId): boolean =>
-      !this.#reported.has(id) || (this.#reported.get(id)?.directoryLevel ?? LEVEL_1) >= level;
+    const isMarked = (id: NodeId): boolean => (this.#reported.get(id)?.directoryLevel ?? level) >= level;
     if (this.#directory.recorded.directoryLevel >= level && others.every(({ id }) => isMarked(id))) return undefined;
     return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
   }

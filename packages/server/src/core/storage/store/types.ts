@@ -366,7 +366,7 @@ export interface Store {
   dropKeyspace(keyspace: Keyspace, done: () => void): void;
   /**
    * Flushes, and then opens a snapshot to send to another replica. `done` is not called if the keyspace is dropped
-   * first. The chunks have the format of `level`, by default the one that all releases read.
+   * first.
    */
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
   /**
