@@ -13,6 +13,8 @@ const done = (name: string, sent: number): KeyWrite => ({
 const LEFT: KeyWrite = { ...done("a", 1), isAcknowledged: false, abandoned: { closed: 10, noticed: 20 } };
 const POP: KeyWrite = { ...LEFT, isPop: true };
 const BLOCKED: KeyWrite = { ...POP, name: "z", needsNotice: true };
+const UNDECLARED: KeyWrite = { ...done("c", 12), isUndeclared: true };
+const LATER_POP: KeyWrite = { ...POP, name: "y", sent: 30, abandoned: { closed: 40, noticed: 50 } };
 
 /** Moments serve as the times of the record. */
 const check = (writes: KeyWrite[], names: string[], cause?: readonly [CauseKind, number]) => (): void => {
@@ -31,6 +33,7 @@ test.each([
   ["is dropped", [LEFT, done("b", 11)], ["b"]],
   ["follows a write that was sent before the close", [LEFT, done("b", 9)], ["b", "a"]],
   ["pops an earlier element", [POP, done("b", 9)], []],
+  ["pops only the element of a script that does not declare the key", [POP, done("b", 11), UNDECLARED, LATER_POP], []],
   ["is still blocked, because the close has not arrived", [BLOCKED, done("b", 11)], []],
 ])("an abandoned write is accepted if it %s", (_, writes, names) => {
   expect(check(writes, names)).not.toThrow();
@@ -40,6 +43,7 @@ test.each([
   ["follows a later write", [LEFT, done("b", 11)], ["b", "a"]],
   ["pops a later element", [POP, done("b", 11)], []],
   ["is still blocked after the close has arrived", [BLOCKED, done("b", 21)], []],
+  ["pops a later element beside an undeclared one", [POP, { ...POP, name: "z" }, done("b", 11), UNDECLARED], []],
   ["pops one of two later elements", [POP, BLOCKED, done("b", 11), done("c", 12)], []],
 ])("an abandoned write is reported if it %s", (_, writes, names) => {
   expect(check(writes, names)).toThrow("never takes effect after a later one");

@@ -72,9 +72,9 @@ export function checkAbandonedWrites({ key, writes, names, judge }: KeyHistory):
   if (lost.length > pops.length) throw broken(ONCE, loss);
   missing.clear();
 
-  // A pop that may have taken an element may also have taken any earlier one, so counting them is enough.
-  for (const [at, push] of lost.toSorted((left, right) => right.sent - left.sent).entries())
-    if (pops.filter((pop) => !isOrdered(pop, push)).length <= at) throw broken(ORDER, loss);
+  // Each lost element needs a pop of its own. Those with the fewest possible pops get theirs first.
+  const choices = lost.map((push) => pops.filter((pop) => !isOrdered(pop, push)).length);
+  if (choices.sort((left, right) => left - right).some((count, at) => count <= at)) throw broken(ORDER, loss);
   missing.clear();
   const applied = names.flatMap((name) => writes.filter((write) => write.name === name));
   for (const [at, write] of applied.entries()) {
