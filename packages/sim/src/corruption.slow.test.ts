@@ -32,9 +32,15 @@ const votes = ({ id, stateMachine }: Replica): boolean => {
 
 const replicaAt = (scenario: Scenario, host: SimHost) => host.node?.replicaOf(scenario.group);
 
+/** A damage may hit the rows of another group, so it is repeated until it hits the shard. */
 function corrupt(scenario: Scenario, host: SimHost): void {
-  host.process?.run(() => host.loseRows(scenario.world.random.stream("damage")));
-  scenario.waitUntil("it is noticed", () => replicaAt(scenario, host)?.corruption !== undefined);
+  const random = scenario.world.random.stream("damage");
+  const isNoticed = (): boolean => replicaAt(scenario, host)?.corruption !== undefined;
+  for (let attempts = 0; attempts < 10 && !isNoticed(); attempts += 1) {
+    host.process?.run(() => host.loseRows(random));
+    scenario.world.runFor(1_000, isNoticed);
+  }
+  expect(isNoticed()).toBe(true);
 }
 
 /** Writes and reads through every node, and checks that the histories are linearizable. */
