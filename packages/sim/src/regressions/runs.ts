@@ -58,7 +58,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "snapshot-closed-during-upgrade",
     what: "a client closes a snapshot while a shard is behind the coordinator's format level",
-    run: { profile: "last-upgrade", workloads: ["transactions"] },
+    run: { ...TRANSACTIONS, engine: "memory", profileChanges: { upgrades: true } },
     timing: upgradeDuringSnapshot,
     reaches: ["upgrade: snapshot renewed or closed at another level"],
   },
