@@ -83,17 +83,7 @@ function causesAt(
     case "quorum":
       return services.flatMap((service) => [...record.causesOfOutage(service), ...leadersFailures(service, record)]);
     case "forming":
-      return all
-        .filter(({ kind, place }) => kind === "cluster forming" && hosts.includes(place.host))
-        .flatMap((forming) => {
-          const service = {
-            fromMs,
-            untilMs: Math.min(untilMs, forming.untilMs),
-            group: undefined,
-            host: forming.place.host,
-          };
-          return [...record.causesOfOutage(service), ...leadersFailures(service, record)];
-        });
+      return failuresWhileForming(hosts, period, record);
     case "publisher": {
       const ends = [circumstances.publisher, circumstances.host];
       const isEnd = (host: string): boolean => ends.includes(host) || ends.includes(undefined);
@@ -138,6 +128,17 @@ function causesAt(
     case "anywhere":
       return all;
   }
+}
+
+/** Returns what has kept any group from serving while one of the hosts knew no coordinator. */
+function failuresWhileForming(hosts: readonly (string | undefined)[], period: Period, record: FaultRecord): Cause[] {
+  return record
+    .during(period)
+    .filter(({ kind, place }) => kind === "cluster forming" && hosts.includes(place.host))
+    .flatMap(({ untilMs, place: { host } }) => {
+      const service = { ...period, untilMs: Math.min(period.untilMs, untilMs), group: undefined, host };
+      return [...record.causesOfOutage(service), ...leadersFailures(service, record)];
+    });
 }
 
 const leadersOf = (group: number | undefined, causes: readonly Cause[]): Cause[] =>

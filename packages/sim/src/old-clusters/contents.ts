@@ -59,7 +59,7 @@ export function contentsOf(ask: Ask, database: number): [name: string, value: un
     return [
       `${database} ${key}`,
       typeof value === "string"
-        ? { expiry: `${expiries[at]}`, value }
+        ? { expiry: `${expiries[at] as number}`, value }
         : withoutNumbers({ expiry: expiries[at], value }),
     ];
   });

@@ -64,7 +64,7 @@ function filesOf(tar: Buffer): { files: Map<string, Buffer>; modifiedMs: number 
 export function readRecording(release: string): Recording {
   const compressed = readFileSync(new URL(`cluster-${release}.tar.br`, FOLDER));
   const { files, modifiedMs } = filesOf(brotliDecompressSync(compressed, { chunkSize: TAR_BYTES }));
-  const json = (path: string): unknown => JSON.parse(`${files.get(path)}`);
+  const json = (path: string): unknown => JSON.parse(String(files.get(path)));
   const identityOf = (name: string): IdentityJson => json(`data/${name}/identity.json`) as IdentityJson;
   const below = (prefix: string): [string, Uint8Array][] =>
     [...files].flatMap(([path, { buffer, byteOffset, length }]) =>
