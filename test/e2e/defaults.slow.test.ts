@@ -11,9 +11,7 @@ import {
 import { type Address, ENTRY_POINTS, newPlace } from "../harness/entry-points.ts";
 
 const SETTINGS = Object.fromEntries(
-  formatClusterSettings(
-    clusterSettingsOf({ settings: { ...SAFE_SETTINGS, ...PRESET_SETTINGS.redis } }),
-  ),
+  formatClusterSettings(clusterSettingsOf({ settings: { ...SAFE_SETTINGS, ...PRESET_SETTINGS.redis } })),
 );
 const lacksHelm = spawnSync("helm", ["version"]).error !== undefined && process.env["SHERD_REQUIRE_HELM"] !== "1";
 

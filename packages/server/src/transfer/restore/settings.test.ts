@@ -1,9 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  clusterSettingsOf,
-  formatClusterSettings,
-  PRESET_SETTINGS,
-} from "../../core/replication/cluster/index.ts";
+import { clusterSettingsOf, formatClusterSettings, PRESET_SETTINGS } from "../../core/replication/cluster/index.ts";
 import type { Store } from "../data/index.ts";
 import { beginSettings, differing, settingsIn, unusualSettings } from "./settings.ts";
 
@@ -31,9 +27,7 @@ test("the backup of a read-only cluster does not make its target read-only", () 
   expect(differing({ readOnly: true, maxDataSize: 500 }, settingsIn([]))).toEqual([["max-data-size", "500"]]);
 });
 
-const OF_TARGET = formatClusterSettings(
-  clusterSettingsOf({ settings: PRESET_SETTINGS.redis }),
-);
+const OF_TARGET = formatClusterSettings(clusterSettingsOf({ settings: PRESET_SETTINGS.redis }));
 
 test("a setting that was never set changes nothing in the target, and is not reported", () => {
   expect([differing({}, OF_TARGET), unusualSettings({ settings: {} })]).toEqual([[], []]);
