@@ -80,3 +80,14 @@ test("slots do not move to a shard of a lower level", () => {
   cluster.finishMoves();
   expect(cluster.direct("hkeys b")).toBe('["f"]');
 });
+
+test("a new leader does not coordinate before its group has a served level", () => {
+  const cluster = new TestCluster(2);
+  cluster.hasServedLevel = false;
+  cluster.failOver();
+  cluster.coordinator.runIteration();
+  expect([cluster.coordinator.canSubmit, cluster.messages]).toEqual([false, []]);
+  cluster.hasServedLevel = true;
+  cluster.runUntilIdle();
+  expect(cluster.coordinator.canSubmit).toBe(true);
+});

@@ -5,6 +5,7 @@ import {
   index,
   LARGE_REQUEST_LIMITS,
   LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
   type Level,
   latin1,
   latin1Bytes,
@@ -20,6 +21,7 @@ import {
   type ApplyResult,
   ENTRY_APPLIED,
   EntryDecoder,
+  RAISE_LEVEL,
   type StateMachine,
 } from "../../execution/state-machine/index.ts";
 import { DropReason, type Entry, EntryKind, type RaftCore, Role } from "../../raft/index.ts";
@@ -199,6 +201,19 @@ function keysOf(data: Uint8Array): string[] {
   while (decoder.next()) keys.push(latin1(decoder.command.args[0] as Uint8Array));
   return keys;
 }
+
+test("a leader of an old level proposes only the raise, even if a job does not ask whether it may submit", () => {
+  const world = new World();
+  const { requests } = world.replica;
+  world.level = LEVEL_SERVED_MIN - 1;
+  world.write("job");
+  world.write("raise", { spec: RAISE_LEVEL });
+  expect(world.asked).toEqual([]);
+  for (const { request, args } of world.waiting.splice(0)) requests.submitWrite(request, args);
+  world.drain();
+  expect(world.asked.map(({ keys }) => keys)).toEqual([["raise"]]);
+  expect(world.replies.get("job")).toMatchObject({ kind: "LOADING" });
+});
 
 test("a replica knows that an election is in progress until there is a leader", () => {
   const { replica } = new World();

@@ -3,10 +3,12 @@ import {
   COORDINATED_MS_MAX,
   type GroupId,
   groupId,
+  isServedLevel,
   LARGE_REQUEST_LIMITS,
   LEADER_CHANGE_MS,
   LEADER_WAIT_MS,
   LEVEL_NEWEST,
+  LEVEL_SERVED_MIN,
   type NodeId,
   nodeId,
   SherdError,
@@ -134,7 +136,7 @@ function replicaHere(): Replica | undefined {
   if (replica === undefined) return undefined;
   const { given, arrivedMs, level } = replica;
   const requests = {
-    hasServedLevel: true,
+    hasServedLevel: isServedLevel(level),
     ...replica,
     submitWrite: (request: Request, args: readonly Uint8Array[]) => {
       proposed.push(request);
@@ -431,4 +433,14 @@ test("a new replica serves stale reads only once it votes", () => {
     route({ ...client(name, GET), allowStale: true });
   }
   expect([forwarded, replica!.given]).toEqual([["empty", "learner"], ["voter"]]);
+});
+
+test("a follower serves stale reads only once it has applied the raise from an old level", () => {
+  replica!.leads = false;
+  remote = OTHER;
+  for (const [name, level] of Object.entries({ old: LEVEL_SERVED_MIN - 1, raised: LEVEL_SERVED_MIN })) {
+    replica!.level = level;
+    route({ ...client(name, GET), allowStale: true });
+  }
+  expect([forwarded, replica!.given]).toEqual([["old"], ["raised"]]);
 });

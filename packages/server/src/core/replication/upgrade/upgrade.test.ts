@@ -32,6 +32,8 @@ class Side {
   readonly opening: Opening;
   readonly map: { coordinator?: GroupId; nodes: Map<NodeId, { id: NodeId; name: string }> };
   isStarted = false;
+  /** The levels in the hints that the opening has sent before the replicas started. */
+  readonly announced: number[] = [];
   leaderless = false;
   nowMs = 0;
 
@@ -59,7 +61,8 @@ class Side {
     };
     const directory = new DirectoryLevels(recorded, (next) => this.saved.push(next), newest);
     this.upgrade = new Upgrade(dependencies, directory);
-    const hints = { leaderOf: () => (this.leaderless ? undefined : {}), send: () => undefined };
+    const send = (): void => void (this.isStarted || this.announced.push(directory.minPeerLevel));
+    const hints = { leaderOf: () => (this.leaderless ? undefined : {}), send };
     const routing = { retry: () => undefined };
     this.opening = new Opening({ ...dependencies, upgrade: this.upgrade, hints, routing }, directory);
     this.opening.whenMarked(() => {
@@ -299,6 +302,12 @@ test.each(OLD_LEVELS)(
     a.apply();
   },
 );
+
+test("a node tells its peers of its mark before its replicas can send them anything", () => {
+  const sides = ["a", "b", "c"].map((name) => new Side(name, markedAt(LEVEL_3)));
+  talk(...sides);
+  for (const { isStarted, announced } of sides) expect([isStarted, announced]).toEqual([true, [LEVEL_NEWEST]]);
+});
 
 test("a node that has connected and failed again does not count as present", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, markedAt(LEVEL_3))) as [Side, Side, Side];

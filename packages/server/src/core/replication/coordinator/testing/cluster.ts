@@ -80,6 +80,8 @@ export class TestCluster {
   readonly shards: TestShard[];
   /** The time by which the node extends timeouts. */
   pausedMs = 0;
+  /** See `ReplicaRequests.hasServedLevel`. */
+  hasServedLevel = true;
   /** The coordinator's own group. */
   readonly own: TestShard;
   readonly coordinator: Coordinator;
@@ -124,6 +126,7 @@ export class TestCluster {
     const own = new TestShard(groupId(count + 1), ONE_SHARD, this.clock, 1, undefined, level);
     this.own = own;
     const send = (group: GroupId, request: Request): void => void this.messages.push({ group, request });
+    const hasServedLevel = (): boolean => this.hasServedLevel;
     const replica = {
       group: own.group,
       leads: true,
@@ -131,7 +134,12 @@ export class TestCluster {
       get stateMachine() {
         return own.machine;
       },
-      requests: { hasServedLevel: true, submitWrite: (request: Request) => send(own.group, request) },
+      requests: {
+        get hasServedLevel() {
+          return hasServedLevel();
+        },
+        submitWrite: (request: Request) => send(own.group, request),
+      },
     };
     this.#replica = replica;
     const now = (): number => this.clock.nowMs;
