@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";
+import { Redis } from "ioredis";
 import { isOlderLevel, LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { Asker } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
@@ -67,6 +68,28 @@ class Upgrade {
       return true;
     });
     await this.rows.write();
+    await this.deliversMessages();
+  }
+
+  /** A message of every running node reaches the subscribers of all. The last release may lose one on a new link. */
+  async deliversMessages(): Promise<void> {
+    const names = this.cluster.names.filter((name) => this.cluster.isRunning(name));
+    const open = (name: string): Redis => new Redis(this.cluster.node(name).respPort, this.cluster.node(name).host);
+    const [publishers, subscribers] = [names.map(open), names.map(open)];
+    const received = new Set<string>();
+    try {
+      for (const [at, subscriber] of subscribers.entries()) {
+        subscriber.on("message", (_, from: string) => received.add(`${from} to ${names[at]}`));
+        await subscriber.subscribe("upgrade");
+      }
+      await eventually("the messages of all nodes", 30_000, async () => {
+        await Promise.all(publishers.map((publisher, at) => publisher.publish("upgrade", names[at] as string)));
+        expect([...received].sort()).toEqual(names.flatMap((from) => names.map((to) => `${from} to ${to}`)));
+        return true;
+      });
+    } finally {
+      for (const client of [...publishers, ...subscribers]) client.disconnect();
+    }
   }
 
   async serves(): Promise<void> {

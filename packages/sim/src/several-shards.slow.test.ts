@@ -5,7 +5,6 @@ import {
   LEVEL_NEWEST,
   LEVEL_SERVED_MIN,
   latin1Bytes,
-  META_GROUP,
   type NodeId,
   observeCoverage,
   REQUEST_MS_MAX,

@@ -1,7 +1,7 @@
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST, LEVEL_SERVED_MIN, type Level, type NodeId } from "../core/base/index.ts";
 import { Role } from "../core/raft/index.ts";
 import { type ClusterMap, editMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
@@ -49,14 +49,13 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
       listening(
         createHttpServer((_, response) => {
           const known = level === LEVEL_1 ? (map as ClusterMap) : withCoordinator(map as ClusterMap);
-          const { levels: _levels, ...status } = statusOf(known, [...known.nodes.keys()][at] as NodeId, (group) => ({
+          const status = statusOf(known, [...known.nodes.keys()][at] as NodeId, (group) => ({
             ...group,
             level,
             ...(hasLeaders ? {} : { role: Role.follower, leader: undefined }),
           }));
           const levels = { newest: speaks, marked: level, least: LEVEL_1, without: [], inForce: level };
-          const says = speaks === LEVEL_1 ? status : { ...status, levels };
-          response.end(JSON.stringify({ ...says, map: clusterMapToJson(known) }));
+          response.end(JSON.stringify({ ...status, levels, map: clusterMapToJson(known) }));
         }),
       ),
     ),
@@ -70,11 +69,11 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
 }
 
 test("upgrade shows each node's format level and what blocks the upgrade", async () => {
-  const { flags } = await cluster([LEVEL_NEWEST, 1, 2]);
+  const { flags } = await cluster([LEVEL_NEWEST, LEVEL_SERVED_MIN, 2]);
   const { code, out } = await runCli(register, flags);
   expect(code).toBe(0);
   expect(out).toMatch(new RegExp(`^node-1 +ready +${LEVEL_NEWEST} +1$`, "m"));
-  expect(out).toMatch(/^node-2 +ready +1 +1$/m);
+  expect(out).toMatch(new RegExp(`^node-2 +ready +${LEVEL_SERVED_MIN} +1$`, "m"));
   expect(out).toMatch(
     /\nnode-2: runs an older version of sherd: restart it with this version\nnode-3: runs an older version/,
   );
