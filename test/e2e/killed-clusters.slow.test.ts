@@ -99,12 +99,15 @@ test("an old cluster answers LOADING and keeps its level until its missing node 
   const present = ["node-1", "node-2"];
   const starts = present.map((name) => cluster.spawn(name).ready);
   const status = async (): Promise<string> => (await cli("status")).output;
-  await expect.poll(status).toContain("stop node-3 and start this version there");
+  await expect.poll(status).toContain("stop any older version on node-3, and start this one");
   const segments = present.map((name) => segmentsIn(cluster.dataOf(name)));
 
   expect(await call("node-1", "GET", "string:1")).toMatch(/^LOADING .* old format level/);
   expect(await call("node-2", "SET", "string:1", "changed")).toMatch(/^LOADING /);
   expect((await cli("cluster", "upgrade", "--finish")).output).toContain("node-3 cannot be reached");
+  // No other advice contradicts that.
+  expect(await status()).not.toMatch(/WARNING: The upgrade|cluster recover/);
+  expect((await cli("cluster", "replace", "node-3")).output).toContain("--finish --without NAME");
   expect(present.map(levelIn)).toEqual(present.map(() => levelOf(release)));
   expect(present.map((name) => segmentsIn(cluster.dataOf(name)))).toEqual(segments);
 
@@ -121,7 +124,7 @@ test("an old cluster answers LOADING and keeps its level until its missing node 
 test.each(["0.2.0", "0.7.0"] as const)("the only survivor of %s is opened, and then recovered", async (release) => {
   const { cluster, acknowledged, cli, admin, read, call } = await recorded(release);
   cluster.spawn("node-1").ready.catch(() => undefined);
-  await expect.poll(async () => (await cli("status")).output).toContain("stop node-2, node-3 and start");
+  await expect.poll(async () => (await cli("status")).output).toContain("on node-2, node-3, and start");
   const recover = ["recover", "--lost", "node-2,node-3", "--yes"];
   const early = await cli("cluster", ...recover);
   expect([early.code, early.output]).toEqual([1, expect.stringContaining("--finish --without NAME")]);

@@ -20,6 +20,7 @@ import { certificateLines } from "./admin/certificate-lines.ts";
 import { connectedNodesAdvice } from "./admin/connected-nodes.ts";
 import { copyLines } from "./admin/copy-progress.ts";
 import { indexTable } from "./admin/index-lines.ts";
+import { oldFormatProblem } from "./admin/old-format.ts";
 import { proxyLines } from "./admin/proxy-lines.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { settledStatus } from "./admin/settled-status.ts";
@@ -145,7 +146,7 @@ export function formatStatus(status: ClusterStatus): string {
       `Read ${manual}, then consider \`${command}\`.`,
     ]),
     ...describeProduction(status),
-    ...(needsUpgrade(status) ? ["", UPGRADE_WARNING] : []),
+    ...(needsUpgrade(status) && oldFormatProblem(status.nodes) === undefined ? ["", UPGRADE_WARNING] : []),
     "",
   ].join("\n");
 }
@@ -156,6 +157,7 @@ function describeProduction({ missingForProduction }: ClusterStatus): string[] {
 }
 
 function adviceOnUnreachable({ ok, nodes }: ClusterStatus): string[] {
+  if (oldFormatProblem(nodes) !== undefined) return [];
   const advice = connectedNodesAdvice(nodes);
   if (advice !== undefined) return [`${advice}.`];
   return ok || nodes.every(({ isRunning }) => isRunning) ? [] : [RECOVERY_ADVICE];

@@ -75,6 +75,7 @@ export function faultyLinks(
     isUp: (node) => links.isUp(node),
     healthOf: (node) => links.healthOf(node),
     peersWithMoreLinks: () => links.peersWithMoreLinks(),
+    isTooOld: (node) => links.isTooOld(node),
     hasBetterConnectedPeer: () => links.hasBetterConnectedPeer(),
   };
 }

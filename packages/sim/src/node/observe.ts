@@ -332,6 +332,7 @@ export function observeLinks(
     isUp: (node) => links.isUp(node),
     healthOf: (node) => links.healthOf(node),
     peersWithMoreLinks: () => links.peersWithMoreLinks(),
+    isTooOld: (node) => links.isTooOld(node),
     hasBetterConnectedPeer: () => links.hasBetterConnectedPeer(),
   };
 }

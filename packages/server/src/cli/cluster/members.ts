@@ -11,6 +11,7 @@ import {
   nodeForMapChanges,
 } from "../admin/client.ts";
 import { connectedNodesAdvice } from "../admin/connected-nodes.ts";
+import { oldFormatProblem } from "../admin/old-format.ts";
 import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
 import { confirm } from "../confirm.ts";
 import { listMachine } from "./machine-nodes.ts";
@@ -164,6 +165,8 @@ function describeRefusal(refusal: string, status: ClusterStatus, args: readonly 
 }
 
 function noQuorum({ nodes }: ClusterStatus): string {
+  const waiting = oldFormatProblem(nodes);
+  if (waiting !== undefined) return waiting;
   const silent = nodes.filter(({ state }) => state === "unreachable").map(({ name }) => name);
   const advice =
     silent.length === 0

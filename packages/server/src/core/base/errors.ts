@@ -77,7 +77,7 @@ export const errorCatalogue = {
   SHERD_PEER_OTHER_CLUSTER:
     "The node at this address belongs to another cluster. Check the cluster file and the addresses. To add a node to that cluster, start it with `sherd node --join`. If it replaces a lost node, run `sherd cluster replace NAME` first.",
   SHERD_PEER_VERSION:
-    "A peer runs a version that cannot work with this one. Upgrade the older node. From 0.9.0 or older, stop all nodes first (docs/guide/upgrade.md).",
+    "A peer runs a version that cannot work with this one. Stop all nodes, and then start them with the newer version. A rolling upgrade needs 0.10.0 (docs/guide/upgrade.md).",
   SHERD_LEVEL_TOO_LOW:
     "The cluster uses formats that this version does not support. The node's data is intact. Start the node on the same directory, with the version that the other nodes run (docs/guide/upgrade.md).",
   SHERD_LEVEL_NOT_YET:

@@ -41,6 +41,8 @@ export interface PeerLinks {
   isUp(node: NodeId): boolean;
   /** Returns undefined for a node to which this one keeps no link. */
   healthOf(node: NodeId): LinkHealth | undefined;
+  /** True if the node runs, but is not connected because its release is too old to be a peer. */
+  isTooOld(node: NodeId): boolean;
   /** True if a connected peer has links to more members than this node, or to better connected ones. Relays count. */
   hasBetterConnectedPeer(): boolean;
   /** Returns the connected peers that have links to more members than this node. */

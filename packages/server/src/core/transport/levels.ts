@@ -38,6 +38,5 @@ export function tooOld(
   const old = `node ${name} runs a version of sherd that supports only format level ${peerLevel}`;
   if (peerLevel < minPeerLevel)
     return { code: "SHERD_LEVEL_TOO_LOW", detail: `the cluster was upgraded to level ${minPeerLevel}, and ${old}.` };
-  const step = "Stop all nodes, and then start them with the new version. A rolling upgrade needs 0.10.0.";
-  return { code: "SHERD_PEER_VERSION", detail: `${old}. ${step}` };
+  return { code: "SHERD_PEER_VERSION", detail: `${old}.` };
 }

@@ -88,7 +88,12 @@ test.each([1, LEVEL_SERVED_MIN - 1])(
     startAll(all);
     cluster.pass(2_000);
     expect([a.isUp(b), a.isUp(c), b.isUp(c), c.refusal]).toEqual([true, false, false, undefined]);
-    expect(a.logs.join("\n")).toMatch(new RegExp(`node c .* level ${level}. Stop all nodes, and then start them`));
+    const logged = a.logs.filter((line) => line.includes("SHERD_PEER_VERSION"));
+    expect(logged).toEqual([expect.stringMatching(`node c .* level ${level}. .* Stop all nodes, and then start them`)]);
+    expect([a.peers?.isTooOld(b.id), a.peers?.isTooOld(c.id)]).toEqual([false, true]);
+    c.kill();
+    cluster.pass(5_000);
+    expect(a.peers?.isTooOld(c.id)).toBe(false);
     expect(all.map(({ recorded }) => recorded.directoryLevel)).toEqual([level, level, level]);
   },
 );

@@ -20,6 +20,8 @@ import type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, Pee
 
 /** Maximum number of accepted connections that have not completed their handshake. Further connections are closed. */
 export const PEER_HANDSHAKES_MAX = 256;
+/** A peer is dialed at least once a second, so one that has not answered for this long no longer runs. */
+const TOO_OLD_MS = 5_000;
 
 /**
  * Connects this node to all other nodes and reconnects when links break.
@@ -59,6 +61,8 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #laneOf: (message: Uint8Array) => number;
   /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
+  /** When each member was last dropped because its release is too old. */
+  readonly #tooOldAtMs = new Map<NodeId, number>();
   /** Time counted in ticks, so a stall of this process does not make peers look silent. */
   #nowMs = 0;
   #closed = false;
@@ -148,6 +152,10 @@ class PeerNetwork implements Peers, StreamOwner {
 
   healthOf(node: NodeId): LinkHealth | undefined {
     return this.#links.get(node)?.health(this.#nowMs);
+  }
+
+  isTooOld(node: NodeId): boolean {
+    return !this.isUp(node) && this.#nowMs - (this.#tooOldAtMs.get(node) ?? -Infinity) < TOO_OLD_MS;
   }
 
   hasBetterConnectedPeer(): boolean {
@@ -267,6 +275,7 @@ class PeerNetwork implements Peers, StreamOwner {
     }
     if (this.#registry.isSelf(sender)) return this.#onReachedSelf(stream);
     const result = this.#validator.validate(stream, hello, this.#links.isMember(sender.id), this.#links.clusterSize);
+    if (result.kind === "refuse" && result.code === "SHERD_PEER_VERSION") return this.#dropOld(stream, sender, result);
     if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
     if (result.kind === "shut down") return this.#shutDown(result.code, result.detail);
     if (result.kind === "reply only") return this.#replyWithoutAccepting(stream, sender, result.why);
@@ -296,12 +305,17 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #refuse(stream: PeerStream, code: ErrorCode, detail: string): void {
     this.#logError(code, stream, detail);
-    // Older releases know no refusal for this that they would survive. They see a node that is down.
-    if (code === "SHERD_PEER_VERSION") return this.#drop(stream, "failed");
     // A removed node stops only if the refusal names the cluster id that it has presented.
     const presented = code === "SHERD_NODE_REMOVED" ? stream.receivedClusterId : undefined;
     const cluster = presented ?? this.#clusterIds.idToReplyWith(stream.receivedClusterId);
     stream.sendRefusal({ code, cluster, node: this.#self.nodeId, detail });
+    this.#drop(stream, "failed");
+  }
+
+  /** Older releases know no refusal for this that they would survive. They see a node that is down. */
+  #dropOld(stream: PeerStream, { id }: NodeInfo, { code, detail }: { code: ErrorCode; detail: string }): void {
+    if (this.#links.isMember(id)) this.#tooOldAtMs.set(id, this.#nowMs);
+    this.#warnings.log(this.#nowMs, "error", `${code} ${id}`, new SherdError(code, detail).message, {});
     this.#drop(stream, "failed");
   }
 

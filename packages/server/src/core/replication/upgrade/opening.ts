@@ -1,10 +1,12 @@
 import { type GroupId, isServedLevel, META_GROUP, type NodeId } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
 import { type ErrorReply, noEffectError } from "../../execution/commands/index.ts";
 import type { CurrentMap, DirectoryLevels } from "../cluster/index.ts";
 import type { Upgrade } from "./upgrade.ts";
 
 interface OpeningDependencies {
   readonly self: NodeId;
+  readonly env: Pick<Env, "log">;
   readonly map: CurrentMap;
   readonly upgrade: Pick<Upgrade, "levelOfGroup" | "raiseLevels" | "runsThisRelease">;
   readonly hints: { leaderOf(group: GroupId): unknown; send(): void };
@@ -56,7 +58,7 @@ export class Opening {
     const names = this.#missingMembers().join(", ");
     const what = `the cluster has format level ${this.#directory.minPeerLevel}, so it opens only when all nodes run this version`;
     if (names === "") return what;
-    return `${what}: stop ${names} and start this version there. For a node that is lost for good, run \`sherd cluster upgrade --finish --without NAME\`. Until then, the old version can still open the directory`;
+    return `${what}: stop any older version on ${names}, and start this one there. For a node that is lost for good, run \`sherd cluster upgrade --finish --without NAME\`. Until then, the old version can still open the directory`;
   }
 
   /** Calls `start` once the directory is marked, which may be before this method returns. */
@@ -67,7 +69,7 @@ export class Opening {
 
   /** Call this in every iteration until `isOpen`, so that no step waits for a tick. Returns true if replicas have started. */
   runIteration(): boolean {
-    const { self, map, upgrade, hints, routing } = this.#deps;
+    const { self, env, map, upgrade, hints, routing } = this.#deps;
     // A node that has not received its first map does not know the members.
     if (this.isWaiting && map.current.nodes.has(self) && this.#missingMembers().length === 0)
       this.#directory.raise(this.#directory.newest, []);
@@ -80,6 +82,8 @@ export class Opening {
     this.#waiting = [];
     // The peers must mark their directories before they get a message from these replicas.
     if (waiting.length > 0) hints.send();
+    if (waiting.length > 0)
+      env.log("warn", "upgrading data of an old format level, which its release cannot open again");
     for (const start of waiting) start();
     upgrade.raiseLevels();
     const { shards, coordinator } = map.current;

@@ -26,6 +26,7 @@ class Side {
   readonly name: string;
   readonly saved: RecordedLevels[] = [];
   readonly up: Set<NodeId> = new Set();
+  readonly tooOld: Set<NodeId> = new Set();
   readonly raised: Request[] = [];
   readonly replicas: { group: GroupId; leads: boolean; stateMachine: { level: number } }[];
   readonly upgrade: Upgrade;
@@ -52,9 +53,9 @@ class Side {
     const current = { nodes, shards: [{ group: groupId(1) }] } as unknown as ClusterMap;
     this.map = current as unknown as Side["map"];
     const dependencies = {
-      env: { random32: () => 7, monotonicMs: () => this.nowMs },
+      env: { random32: () => 7, monotonicMs: () => this.nowMs, log: () => undefined },
       self: idOf(name),
-      links: { isUp: (node: NodeId) => this.up.has(node) },
+      links: { isUp: (node: NodeId) => this.up.has(node), isTooOld: (node: NodeId) => this.tooOld.has(node) },
       map: { current },
       hints: () => ({ reportedLevelOf: () => LEVEL_1, send: () => undefined }),
       replicas: replicas as unknown as ReadonlyMap<GroupId, Replica>,
@@ -290,7 +291,7 @@ test.each(OLD_LEVELS)(
     const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, markedAt(level))) as [Side, Side, Side];
     a.nowMs = 60_000;
     talk(a, b);
-    expect(a.opening.waitingReason).toContain("stop c and start this version there");
+    expect(a.opening.waitingReason).toContain("stop any older version on c, and start this one");
     talk(a, b, new Side("c", markedAt(level), LEVEL_SERVED_MIN));
     talk(a, b);
     expect([a.saved, b.saved, a.isStarted, a.opening.refusal?.kind]).toEqual([[], [], false, "LOADING"]);
@@ -332,6 +333,14 @@ test("an old cluster opens without the nodes that the operator names, although i
   talk(a, b);
   talk(a, b);
   expect([a.isStarted, b.isStarted, a.raised.length]).toEqual([true, true, GROUPS.length]);
+});
+
+test("a node that still runs an old release cannot be left out", () => {
+  const [a, b] = ["a", "b"].map((name) => new Side(name, markedAt(LEVEL_3))) as [Side, Side];
+  talk(a, b);
+  a.tooOld.add(idOf("c"));
+  for (const without of [[], ["c"]]) expect(a.finish(...without)).toMatch(/^c runs a release before 0.10.0: stop all/);
+  expect(a.saved).toEqual([]);
 });
 
 test("an opened cluster refuses clients until it has a coordinator, and every group that has a leader is raised", () => {
@@ -381,7 +390,7 @@ test("a node that 0.10.0 has added to a cluster of an old level waits like the o
   const [a, b] = ["a", "b"].map((name) => new Side(name, added)) as [Side, Side];
   talk(a, b);
   expect([a.isStarted, a.opening.refusal?.kind]).toEqual([false, "LOADING"]);
-  expect(a.opening.waitingReason).toMatch(/format level 2, .* stop c /);
+  expect(a.opening.waitingReason).toMatch(/format level 2, .* on c, and start/);
   expect(a.finish("c")).toBeUndefined();
   talk(a, b);
   talk(a, b);

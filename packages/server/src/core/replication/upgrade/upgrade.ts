@@ -25,7 +25,7 @@ import type { Replica } from "../replica/index.ts";
 /** The parts of the node that `Upgrade` depends on. */
 export interface UpgradeDependencies {
   readonly self: NodeId;
-  readonly links: Pick<PeerLinks, "isUp">;
+  readonly links: Pick<PeerLinks, "isUp" | "isTooOld">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** This is a function because the hints are constructed later. */
@@ -190,6 +190,10 @@ export class Upgrade {
     if (unknownName !== undefined) return `no node of the cluster is called ${unknownName}`;
     // Once the level is in effect in one group, the upgrade completes on its own, even if nodes are down.
     if (this.#inForce() >= this.#directory.newest) return undefined;
+    // Leaving out such a node would end it, and with it perhaps a cluster that still serves.
+    const old = [...nodes.values()].find(({ id }) => this.#deps.links.isTooOld(id));
+    if (old !== undefined)
+      return `${old.name} runs a release before 0.10.0: stop all nodes, and then start them with this version`;
     const alive = dead.find(({ id }) => id === self || this.#deps.links.isUp(id));
     if (alive !== undefined) return `${alive.name} runs, so it is not dead: leave out --without ${alive.name}`;
     for (const node of nodes.values()) {
