@@ -20,7 +20,7 @@ import { SearchWorkload } from "../search/index.ts";
 import type { Stage, Workload } from "../stage.ts";
 import { RollingUpgrade } from "../upgrade.ts";
 import type { Violation, World } from "../world/index.ts";
-import { CommandWorkload, hasMoves, hasProxies, hasTransactions } from "./commands.ts";
+import { CommandWorkload, hasMoves, hasProxies } from "./commands.ts";
 import { configurationOf, describeConfiguration } from "./configuration.ts";
 
 /** Fault injection stops after this virtual time, even if fewer than `steps` commands were sent. */

@@ -42,7 +42,7 @@ import { faultyLinks } from "../network/index.ts";
 import { type Random } from "../world/index.ts";
 import { FalseAlarms } from "./comparisons.ts";
 import { type Clocks, type ObservedEngine, SimEnv } from "./env.ts";
-import type { SimHostOptions } from "./host.ts";
+import type { SimHostOptions } from "./host-options.ts";
 import { LevelChecker } from "./level-checker.ts";
 import { readModule } from "./modules.ts";
 import { observeCommands, observeLinks } from "./observe.ts";

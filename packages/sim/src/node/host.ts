@@ -1,101 +1,22 @@
-import {
-  assert,
-  type LargeRequestLimits,
-  LEVEL_NEWEST,
-  type Level,
-  type Paging,
-  SherdError,
-  utf8Bytes,
-} from "sherd/core/base";
+import { assert, LEVEL_NEWEST, type Level, SherdError, utf8Bytes } from "sherd/core/base";
 import { type ApplyMarker, type ApplyPosition } from "sherd/core/env";
-import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
-import type { IndexLimits } from "sherd/core/execution/indexing";
-import type { LuaRuntimes } from "sherd/core/execution/scripting";
-import type { CommandLimits, ShardLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
-import type { RaftCoreOptions } from "sherd/core/raft";
-import type { ClusterMap, NodeInfo, RecordedLevels } from "sherd/core/replication/cluster";
-import type { ComparisonLimits } from "sherd/core/replication/comparison";
-import type { TrafficLimits } from "sherd/core/replication/leadership";
-import type { MoveLimits } from "sherd/core/replication/replica";
-import type { ServerInfo } from "sherd/core/service/admin";
+import type { ClusterMap, NodeInfo } from "sherd/core/replication/cluster";
 import { type ClientSocket, type Connection, Connections } from "sherd/core/service/connection";
-import type { Store, StoreOptions } from "sherd/core/storage/store";
-import type { LogOptions } from "sherd/core/storage/wal";
+import type { Store } from "sherd/core/storage/store";
 import type { PeerCredentials } from "sherd/core/transport";
 import { type BadContents, SimDisk } from "../disk/index.ts";
-import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
-import type { SimNetwork } from "../network/index.ts";
+import { LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { Referee } from "../referee/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { BOOTSTRAPPED, Boot, IDENTITY, type Identity, type JoinState } from "./boot.ts";
+import { BOOTSTRAPPED, Boot, IDENTITY, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
+import type { RecordedDirectory, SimHostOptions } from "./host-options.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
-import type { Sabotage } from "./sabotage.ts";
 import { FACTS, secretsFrom } from "./server-facts.ts";
 import { withShortSnapshotReads } from "./short-snapshot-reads.ts";
 import { SlowApplying } from "./slow-applying.ts";
-import type { NodeWatcher } from "./watcher.ts";
-
-/**
- * The limits of the WAL, the store and the node. They are so small that a run of a few seconds reaches segment
- * recycling, snapshots and cache misses.
- */
-export interface Sizes extends Pick<ShardLimits, "sessions" | "clientSessions" | "replyRoom"> {
-  readonly log: LogOptions;
-  readonly store: StoreOptions;
-  /** This and the following fields override the production limits. */
-  readonly raft?: Partial<RaftCoreOptions>;
-  readonly escalatedPipelinesMax?: number | undefined;
-  readonly evictionSampleKeys?: number;
-  readonly loadedScriptsMax?: number;
-  readonly admission?: AdmissionLimits;
-  readonly largeRequests?: LargeRequestLimits;
-  readonly moves?: MoveLimits;
-  readonly indexes?: IndexLimits;
-  readonly traffic?: TrafficLimits;
-  readonly emptyShardMs?: number | undefined;
-  readonly skipsFetchesEagerly?: boolean;
-  readonly command?: CommandLimits;
-  /** The memory shares of the nodes n1, n2 and so on, which stand for different budgets. */
-  readonly memoryShares?: readonly number[];
-  readonly paging?: Paging;
-  readonly replies?: LargeReplyLimits;
-  /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
-  readonly clockCheckBytes?: number;
-  /** The maximum number of rows that one read of an engine snapshot returns. */
-  readonly snapshotReadRowsMax?: number;
-}
-
-export interface SimHostOptions {
-  readonly serverInfo?: Partial<ServerInfo> | undefined;
-  readonly world: World;
-  readonly network: SimNetwork;
-  readonly plan: ClusterMap;
-  /** The format level markers of a new data directory. They are lower if an older release is to have created it. */
-  readonly newDirectoryLevels: RecordedLevels;
-  readonly info: NodeInfo;
-  readonly wasm: Uint8Array;
-  readonly comparison?: ComparisonLimits | undefined;
-  /** The run makes replicas differ on purpose. */
-  readonly mayDiffer?: boolean | undefined;
-  readonly scripts: LuaRuntimes;
-  readonly sizes: Sizes;
-  readonly diskWriteMs: readonly [number, number];
-  readonly diskReadMs?: readonly [number, number] | undefined;
-  readonly engineKind: EngineKind;
-  readonly engineMs: readonly [number, number];
-  readonly watcher: NodeWatcher;
-  readonly sabotage: Sabotage | undefined;
-}
-
-/** A data directory that a real node has left. */
-export interface RecordedDirectory {
-  readonly identity: Identity;
-  readonly files: readonly (readonly [path: string, bytes: Uint8Array])[];
-  readonly engineFiles: RecordedDirectory["files"];
-}
 
 /** A proxy, as its clients see it. */
 export interface HostProxy {

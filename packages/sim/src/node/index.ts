@@ -11,7 +11,8 @@
 
 export { drawComparisonLimits } from "./comparisons.ts";
 export { SimEnv } from "./env.ts";
-export { type HostProxy, type RecordedDirectory, SimHost, type Sizes } from "./host.ts";
+export { type HostProxy, SimHost } from "./host.ts";
+export type { RecordedDirectory, Sizes } from "./host-options.ts";
 export { isAboutSnapshotLease } from "./level-checker.ts";
 export { replaceMethods } from "./observed-raft.ts";
 export { type CrashKind, PlantedException, SimProcess } from "./process.ts";

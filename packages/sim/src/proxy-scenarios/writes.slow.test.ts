@@ -1,7 +1,6 @@
 import { CLIENT_SESSION_LIMITS } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
-import { SearchScenario } from "../testing/search-scenario.ts";
 
 function start(shards = 1, settings = {}, options = {}) {
   const run = new ProxyScenario(new ProxiedSite(shards, settings), options);

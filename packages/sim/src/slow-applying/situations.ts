@@ -3,7 +3,7 @@ import { KIB, namedSituation, situationOf } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
 import type { DriverOptions } from "../run-options.ts";
 import { Violation, type World } from "../world/index.ts";
-import { INVARIANTS, SHARD, Stage, type StageOptions, USUAL_WAL_BYTES } from "./stage.ts";
+import { INVARIANTS, SHARD, Stage, type StageOptions } from "./stage.ts";
 
 export const SLOW_APPLYING = "slow-applying";
 

@@ -16,7 +16,7 @@ export const INVARIANTS = {
 } as const;
 
 export const SHARD: GroupId = groupId(1);
-export const USUAL_WAL_BYTES: number = 512 * KIB;
+const USUAL_WAL_BYTES: number = 512 * KIB;
 const VALUE = "v".repeat(KIB);
 const WRITE_EVERY_MS = 40;
 /** At this rate, a replica applies less than a tenth of what the clients write. */

@@ -2,7 +2,6 @@ import type { Random } from "../world/index.ts";
 import { BloomFilters } from "./bloom-filters.ts";
 import { DocumentCopies, DocumentLists } from "./documents.ts";
 import type { Program, WorkloadOptions } from "./exchange.ts";
-import { exposuresOf } from "./exchange.ts";
 import { LIST_DATABASE, setupOf, type TransactionClient } from "./workloads.ts";
 
 /** The clients of the workloads on JSON documents and Bloom filters. It is used like `TransactionWorkloads`. */

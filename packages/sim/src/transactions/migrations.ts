@@ -1,6 +1,6 @@
 import { type Argv, Failure, showReply } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
-import { exposuresOf, multi, type Program, resultOf, sendOne, show, type WorkloadOptions } from "./exchange.ts";
+import { multi, type Program, resultOf, sendOne, show, type WorkloadOptions } from "./exchange.ts";
 
 export const MIGRATION_DATABASE = 7;
 /** There are enough keys for a new shard to get some of them. */

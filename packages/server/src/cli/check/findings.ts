@@ -89,8 +89,7 @@ export class Findings {
     const checked = `${countOf(keys, "key")}, ${formatNumber(values)} of them with ${countOf(pages, "page")}`;
     if (this.isOk) return `ok: ${checked}\n`;
     const found = [countOf(this.#corruptKeys.size, "corrupt key")];
-    if (this.#keysAtRisk > 0)
-      found.push(`${countOf(this.#keysAtRisk, "intact key")} at risk until the upgrade`);
+    if (this.#keysAtRisk > 0) found.push(`${countOf(this.#keysAtRisk, "intact key")} at risk until the upgrade`);
     if (this.#logProblems.length > 0)
       found.push(`${countOf(this.#logProblems.length, "replica")} whose log cannot be applied`);
     if (this.#otherProblems > 0) found.push(countOf(this.#otherProblems, "other problem"));
