@@ -102,7 +102,15 @@ test("slots move in ranges that the destination indexes one at a time", () => {
     if (destination?.indexes?.state === "building")
       hasImportedWhileBuilding.push(destination.stateMachine.slotSource?.ownership.import !== undefined);
   });
-  reshard(run, { kind: "shards", count: 2 }, () => run.runFor(1));
+  // Each scan takes 5 ms, so that a build lasts for several iterations.
+  run.scans.held = [];
+  reshard(run, { kind: "shards", count: 2 }, () => {
+    run.runFor(5);
+    for (const scan of run.scans.held?.splice(0) ?? []) run.host.process?.run(scan);
+  });
+  const rest = run.scans.held;
+  run.scans.held = undefined;
+  for (const scan of rest) run.host.process?.run(scan);
   expect([...new Set(hasImportedWhileBuilding), run.count()]).toEqual([false, "[[400]]"]);
   // The 8,192 slots would otherwise move in four ranges. The ranges double, because each is indexed quickly.
   expect(run.cluster.handovers.all.length).toBeGreaterThan(4);

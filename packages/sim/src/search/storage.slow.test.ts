@@ -108,23 +108,28 @@ test.each(["tick", "onFreeze"] as const)("an exception in an index's %s rebuilds
   expect([run.count(), run.countOf("index: discarded after an error")]).toEqual([`[[${KEYS - 1}]]`, 1]);
 });
 
-test("a build waits for its segments to be stored, and so never slows the writes", () => {
-  const run = new SearchScenario({ limits: { tailBytes: 1_024, tailKeys: 1_000_000, scanKeys: 8 } });
-  const slowly = patched(SegmentFile, ({ whenWritten }) => ({
-    whenWritten(isLast, done) {
-      whenWritten.call(this, isLast, () => run.world.after(200, () => run.host.process!.run(done)));
-    },
-  }));
-  onTestFinished(slowly.patch!());
-  run.fill(300);
-  run.ask(CREATE);
-  let slowed = 0;
-  run.waitUntil("the build", () => {
-    slowed += Number(run.indexesOn().slowsWrites);
-    return run.indexesOn().state === "ready";
-  });
-  expect([slowed, run.count()]).toEqual([0, "[[300]]"]);
-});
+test.each([0, 20, 700])(
+  "a build that begins after %i ms waits for its segments, and so never slows the writes",
+  (ms) => {
+    // As in production, one step of the scan adds much less than a tail.
+    const run = new SearchScenario({ limits: { tailBytes: 4_096, tailKeys: 1_000_000, scanKeys: 8 } });
+    const slowly = patched(SegmentFile, ({ whenWritten }) => ({
+      whenWritten(isLast, done) {
+        whenWritten.call(this, isLast, () => run.world.after(200, () => run.host.process!.run(done)));
+      },
+    }));
+    onTestFinished(slowly.patch!());
+    run.runFor(ms);
+    run.fill(1_200);
+    run.ask(CREATE);
+    let slowed = 0;
+    run.waitUntil("the build", () => {
+      slowed += Number(run.indexesOn().slowsWrites);
+      return run.indexesOn().state === "ready";
+    });
+    expect([slowed, run.count()]).toEqual([0, "[[1200]]"]);
+  },
+);
 
 test.each([
   [10, false],
