@@ -58,9 +58,10 @@ describe.each(LEVELS.filter((level) => level >= LEVEL_3 && isFrozenLevel(level))
 
   test("the limits and rules are those of the release", () => {
     // The release also had rules that only gated a running cluster. rules.test.ts has the list of those that stay.
-    const { requests } = golden.limits as { requests: { rules: object } };
-    const kept = Object.entries(requests.rules).filter(([rule]) => rule in requestLimitsAt(level).rules);
-    expect(kept.length).toBeGreaterThan(50);
+    const { requests } = golden.limits as { requests: { rules?: object } };
+    const kept = Object.entries(requests.rules ?? {}).filter(([rule]) => rule in requestLimitsAt(level).rules);
+    // Release 0.3.0 had no table of rules.
+    expect(kept.length > 50).toBe(level > 3);
     expect({
       command: COMMAND_LIMITS,
       paging: PAGING,
