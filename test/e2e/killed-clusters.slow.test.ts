@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RespConnection, RespError } from "@sherd/client";
 import { type ClusterSpec, ProcessCluster, sherd } from "@sherd/testkit";
+import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
 import {
@@ -61,7 +62,7 @@ async function recorded(release: Release) {
 test.each(KILLED_RELEASES)(
   "three killed nodes of %s keep all acknowledged writes, and complete their batch and their move",
   async (release) => {
-    const { cluster, acknowledged, admin, read } = await recorded(release);
+    const { cluster, acknowledged, admin, read, levelIn } = await recorded(release);
     expect(await unfinishedWorkIn(cluster.names.map((name) => cluster.dataOf(name)))).toEqual({
       hasUnequalTails: true,
       hasPreparedBatch: hasCoordinator(release),
@@ -72,11 +73,12 @@ test.each(KILLED_RELEASES)(
     const found = await read("node-3");
     expectWrites(found, acknowledged);
     // Only the last release can be rolled back to.
-    expect(await admin("upgrade")).toContain(release === LAST_RELEASE ? "can still be downgraded" : "is enabled");
+    const isRolling = release === LAST_RELEASE;
+    expect(cluster.names.map(levelIn)).toEqual(cluster.names.map(() => (isRolling ? levelOf(release) : LEVEL_NEWEST)));
 
     // The recorded move has the lowest rate.
     await admin("reshard", "--shards", "3", "--rate", "32", "--wait");
-    await admin("upgrade", "--finish");
+    if (isRolling) await admin("upgrade", "--finish");
     await admin("verify");
     expect(await read("node-3")).toEqual(found);
   },

@@ -1,15 +1,15 @@
 /**
  * No ordinary command makes a shared connection slow. A tenth of a connection's operations are one command in its small
  * form, and the rest read or renew sessions. That load may wait for at most twice as many round trips and syncs as the
- * plain one. Every command in the command table needs a case in `testing/cases.ts`, or an exemption.
+ * plain one.
  */
 
-import { allCommands, type CommandSpec } from "sherd/core/execution/commands";
 import { beforeAll, expect, test } from "vitest";
-import { ZONE_TIMING } from "../testing/zone-scenario.ts";
-import { CASES, type Case } from "./testing/cases.ts";
-import { type Exemption, NEED_NO_CASE, SLOW, SLOW_DIRECTLY } from "./testing/exemptions.ts";
-import { SharedConnections } from "./testing/shared-connection.ts";
+import { CASES, type Case } from "../../packages/sim/src/command-mixes/testing/cases.ts";
+import { SLOW, SLOW_DIRECTLY } from "../../packages/sim/src/command-mixes/testing/exemptions.ts";
+import { SharedConnections } from "../../packages/sim/src/command-mixes/testing/shared-connection.ts";
+import { covers, specsOf } from "../../packages/sim/src/command-mixes/testing/specs.ts";
+import { ZONE_TIMING } from "../../packages/sim/src/testing/zone-scenario.ts";
 
 const SLOWDOWN_MAX = 2;
 /** The plain load has bounds too, because it would otherwise hide every slowdown by being slow itself. */
@@ -19,33 +19,6 @@ const LAYOUTS = [
   { shards: 5, route: "directly", plainWaitsMax: 30 },
   { shards: 5, route: "through the proxy", plainWaitsMax: 20 },
 ] as const;
-
-const SPECS: readonly CommandSpec[] = allCommands.flatMap((spec) => spec.subcommands ?? [spec]);
-
-const isNamed = ({ name }: CommandSpec, word: string): boolean => name === word || name.startsWith(`${word}|`);
-
-const covers = ({ of }: Exemption, spec: CommandSpec): boolean =>
-  typeof of === "string" ? of.split(/\s+/).some((word) => isNamed(spec, word)) : of(spec);
-
-const specsOf = ({ commands }: Case): CommandSpec[] =>
-  SPECS.filter(({ name }) => commands.some((words) => `${words.join("|").toLowerCase()}|`.startsWith(`${name}|`)));
-
-const MEASURED: ReadonlySet<CommandSpec> = new Set(CASES.flatMap(specsOf));
-
-test("every command has either a case or a reason to need none", () => {
-  const wrong = SPECS.filter((spec) => MEASURED.has(spec) === NEED_NO_CASE.some((one) => covers(one, spec)));
-  expect(wrong.map(({ name }) => name)).toEqual([]);
-});
-
-test("every exemption applies to a command", () => {
-  const unused = (exemptions: readonly Exemption[], specs: readonly CommandSpec[]): string[] =>
-    exemptions.flatMap(({ reason, of }) => {
-      if (typeof of !== "string") return specs.some(of) ? [] : [reason];
-      return of.split(/\s+/).filter((word) => !specs.some((spec) => isNamed(spec, word)));
-    });
-  expect([...unused(NEED_NO_CASE, SPECS), ...unused(SLOW, [...MEASURED])]).toEqual([]);
-  expect(CASES.map(({ text }) => text)).toEqual(expect.arrayContaining(Object.keys(SLOW_DIRECTLY)));
-});
 
 const clusters = new Map<number, SharedConnections>();
 let plainWaits: number[] = [];
