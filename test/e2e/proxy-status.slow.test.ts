@@ -27,10 +27,10 @@ test("a proxy is shown with its clients and their timeouts, then as gone, and on
   const client = await RespConnection.open({ host: proxy.host, port: proxy.port });
   onTestFinished(() => client.destroy());
   await timeOutOnce(proxy);
-  await expect.poll(text, WAIT).toMatch(new RegExp(`:${proxy.port} +${VERSION} +1 +1, last \\d+ s ago +now\n`));
+  await expect.poll(text, WAIT).toMatch(new RegExp(`:${proxy.port} +${VERSION} +1 +1, last \\d+s ago +now\n`));
 
   await proxy.signal("SIGKILL");
-  await expect.poll(text, WAIT).toMatch(/ - +1, last \d+ s ago +\d+ s ago, GONE\n/);
+  await expect.poll(text, WAIT).toMatch(/ - +1, last \d+s ago +\d+s ago, GONE\n/);
   await startTestProxy(cluster, { port: proxy.port });
   await expect.poll(rows, WAIT).toMatchObject([{ ...row, isConnected: true, timedOut: 0 }]);
 });
