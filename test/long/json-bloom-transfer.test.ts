@@ -298,6 +298,6 @@ test("a Redis without modules takes the other keys, and the report names these",
   expect(result).toEqual(exits(1, /target has no command JSON.TYPE.*"doc"/));
   expect(result).toEqual(exits(1, /target has no command BF.SCANDUMP.*"filter"/));
   expect(await ask(redis.connection, "KEYS *")).toEqual(["plain"]);
-  await expect(ask(source.node, `MIGRATE 127.0.0.1 ${redis.port} doc 0 60000`)).rejects.toThrow(/modules/);
+  await expect(ask(source.node, `MIGRATE 127.0.0.1 ${redis.port} doc 0 60000`)).rejects.toThrow(/Bad data format/);
   expect(await call(source, "EXISTS", "doc")).toBe(1);
 });
