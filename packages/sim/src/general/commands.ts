@@ -50,7 +50,7 @@ const EARLY_MS_MAX = 25_000;
 const OVER_SEVERAL_SHARDS: WorkloadNames = ["transactions", "pipelines", "order-modes", "blobs", "tokens"];
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
-export const hasTransactions = ({ transactions }: Profile, { workloads }: RunOptions): boolean =>
+const hasTransactions = ({ transactions }: Profile, { workloads }: RunOptions): boolean =>
   workloads?.some((name) => OVER_SEVERAL_SHARDS.includes(name)) ?? transactions;
 
 /** If a run lists its workloads, slots move under these clients only in the profile that always moves them. */
