@@ -40,10 +40,10 @@ const withoutBudgets = (): void => install(patched(WriteBudget, () => ({ limit()
 class ColdShard extends Scenario {
   readonly errors: string[] = [];
 
-  constructor(options: ConstructorParameters<typeof Scenario>[1] = {}, shards = 1) {
+  constructor(options: ConstructorParameters<typeof Scenario>[1] = {}, shards = 1, seed = 1n) {
     slowDisk();
     const limits = { store: { cacheBytesMax: 0, blockWords: 4 * KIB }, admission: ADMISSION_LIMITS };
-    super(1n, {
+    super(seed, {
       log: { segmentBytes: 4_096 * KIB },
       sizes: limits,
       shards,
@@ -152,8 +152,8 @@ test("forwarded writes that wait for the budget keep their order, and stay on th
 // The engine limits the shard. Its reads are compared, because the reads per write depend on which pages share a block.
 test("distant nodes keep their shard busy", () => {
   withoutLookAhead();
-  const reads = (hasBudgets: boolean): number => {
-    const shard = new ColdShard({ network: reliableNetwork(40, 41) });
+  const reads = (hasBudgets: boolean, seed: bigint): number => {
+    const shard = new ColdShard({ network: reliableNetwork(40, 41) }, 1, seed);
     if (!hasBudgets) {
       install(
         patched(WriteBudget, ({ limit }) => ({
@@ -169,7 +169,10 @@ test("distant nodes keep their shard busy", () => {
     shard.runFor(6_000);
     return store.stats.cacheMisses - before;
   };
-  expect(reads(true)).toBeGreaterThan(0.85 * reads(false));
+  // With budgets or without, a run has between 1,400 and 2,500 reads, so one pair of runs says little.
+  const sum = (hasBudgets: boolean): number =>
+    [1n, 2n, 3n, 4n, 5n, 6n].reduce((total, seed) => total + reads(hasBudgets, seed), 0);
+  expect(sum(true)).toBeGreaterThan(0.85 * sum(false));
 });
 
 test("a follower with a slower disk slows no client, and limits them to its own rate once it leads", () => {
