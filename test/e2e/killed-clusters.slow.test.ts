@@ -131,7 +131,8 @@ test.each(["0.2.0", "0.7.0"] as const)("the only survivor of %s is opened, and t
   const early = await cli("cluster", ...recover);
   expect([early.code, early.output]).toEqual([1, expect.stringContaining("--finish --without NAME")]);
 
-  expect(await admin("upgrade", "--finish", "--without", "node-2", "--without", "node-3")).toContain("cluster recover");
+  const opened = await cli("cluster", "upgrade", "--finish", "--without", "node-2", "--without", "node-3");
+  expect([opened.code, opened.output]).toEqual([1, expect.stringContaining("cluster recover")]);
   await admin(...recover);
   await expect.poll(() => call("node-1", "GET", "string:1")).toBe("1");
   expectWrites(await read("node-1"), acknowledged);

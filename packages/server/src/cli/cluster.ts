@@ -65,8 +65,8 @@ async function upgrade(options: UpgradeOptions): Promise<Outcome> {
   if (refusal !== undefined) return { ok: false, problem: `Nothing was changed: ${refusal}.`, ...fieldsOf(status) };
   if (lacksQuorum(status, options.without)) {
     const recover = `sherd cluster recover --lost ${options.without.join(",")}`;
-    const line = `The data is opened, but the other nodes are no quorum. The upgrade completes after \`${recover}\`.`;
-    return { ok: true, ...fieldsOf(await client.status()), lines: [line] };
+    const problem = `The data is opened, but the remaining nodes lack a quorum. To finish, run \`${recover}\`.`;
+    return { ok: false, problem, ...fieldsOf(await client.status()) };
   }
   for await (const _ of polling({ timeoutMs: FINISH_MS_MAX })) {
     status = await client.status();
