@@ -7,7 +7,7 @@
  * at the same index. The level is not taken from the cluster map, because replicas see a new map at different times.
  *
  * Levels 1 to 9 have been released and never change. Their entries are applied by the same rules for ever, bugs
- * included, because a replica of an older release may apply the same entries. Code that depends on a level asks for a
+ * included, because a replica of an older release may have applied them. Code that depends on a level asks for a
  * named rule (rules.ts), because `LEVEL_NEWEST` may rise with a later release.
  */
 export type Level = number;

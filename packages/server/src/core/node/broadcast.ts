@@ -5,7 +5,7 @@ import { type Published } from "../replication/messages/index.ts";
 
 /**
  * Pub/sub messages to a peer are dropped while more than this many bytes are queued for it. The limit bounds the delay
- * of Raft messages on the same link. `pubsub/` notices the loss of a message.
+ * of Raft messages on the same link. Messages are numbered, so the receiver detects a dropped one.
  */
 export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
