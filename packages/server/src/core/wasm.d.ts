@@ -13,7 +13,8 @@ declare namespace WebAssembly {
   interface Global {
     value: number;
   }
-  interface Memory {
+  class Memory {
+    constructor(pages: { initial: number; maximum: number });
     readonly buffer: ArrayBuffer;
     grow(pages: number): number;
   }

@@ -59,6 +59,14 @@ test("a zeroed file has the requested size and accepts vectored writes at any of
   expect(statSync(join(root, "segment")).size).toBe(2_500_000);
 });
 
+test.each([3 << 20, (3 << 20) + 1])("a zeroed file of %i bytes has all its blocks", async (bytes) => {
+  await done((created) => disk.createZeroed("segment", bytes, created));
+  const { size, blocks } = statSync(join(root, "segment"));
+  expect(size).toBe(bytes);
+  expect(blocks * 512).toBeGreaterThanOrEqual(bytes);
+  expect(readFileSync(join(root, "segment")).equals(Buffer.alloc(bytes))).toBe(true);
+});
+
 test("creating a zeroed file can be cancelled", async () => {
   const bytes = 1 << 30;
   const whole = await new Promise<boolean>((resolve) => {

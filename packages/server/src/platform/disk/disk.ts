@@ -14,7 +14,7 @@ import {
   unlinkSync,
   writeFileSync,
 } from "node:fs";
-import { open, unlink } from "node:fs/promises";
+import { unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { SherdError } from "../../core/base/index.ts";
 import type { Disk, DiskFile, Env } from "../../core/env/index.ts";
@@ -24,9 +24,8 @@ import { skipsSyncs } from "../syncs.ts";
 import { isMissing, readFailed, type SystemError, writeFailed } from "./errors.ts";
 import { NodeFile } from "./file.ts";
 import { belongsToVolume } from "./volume.ts";
+import { createZeroed, syncParent } from "./zeroed-file.ts";
 
-/** Zeros are written and synced in pieces, because one sync of a whole segment would delay the write-ahead log. */
-const ZERO_PIECE_BYTES = 1024 * 1024;
 const TEMP_SUFFIX = ".new";
 
 /**
@@ -206,45 +205,5 @@ function syncPath(path: string): void {
     fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);
-  }
-}
-
-/** Creates a file of zeros. Returns false if it was cancelled before the file was complete. */
-async function createZeroed(
-  path: string,
-  bytes: number,
-  wanted: () => boolean,
-  operations: DiskOperations,
-): Promise<boolean> {
-  const step = <Result>(call: Promise<Result>): Promise<Result> => operations.track("WAL write", call);
-  const zeros = new Uint8Array(Math.min(ZERO_PIECE_BYTES, bytes));
-  const file = await step(open(path, "wx"));
-  try {
-    // Writing the zeros only serves to make later syncs cheap.
-    if (skipsSyncs()) {
-      await step(file.truncate(bytes));
-      return true;
-    }
-    for (let at = 0; at < bytes; ) {
-      if (!wanted()) return false;
-      const { bytesWritten } = await step(file.write(zeros, 0, Math.min(zeros.length, bytes - at), at));
-      at += bytesWritten;
-      await step(file.datasync());
-    }
-    await step(file.sync());
-  } finally {
-    await step(file.close());
-  }
-  await step(syncParent(path));
-  return true;
-}
-
-async function syncParent(path: string): Promise<void> {
-  if (skipsSyncs()) return;
-  const directory = await open(dirname(path), "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
