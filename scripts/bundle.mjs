@@ -71,6 +71,9 @@ async function bundle() {
     plugins: [places, httpWithoutFetch],
     external: OPTIONAL,
     checks: { eval: false },
+    // None of sherd's modules is imported for its side effects. A process therefore loads the modules that it uses, and not
+    // all that a folder's `index.ts` exports.
+    treeshake: { moduleSideEffects: (id) => !id.startsWith(COMPILED) },
   };
   const build = await rolldown({ ...options, input });
   const { output } = await build.write({

@@ -2,6 +2,7 @@ import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { nodeOptions } from "../daemon/node-options.ts";
 import { requireSettings, settingNames } from "../daemon/settings/index.ts";
+import { EXIT_REFUSED } from "../daemon/supervision.ts";
 import { addSettingFlags, type SettingFlags, settingsOf } from "./options/settings.ts";
 
 interface NodeCommandOptions extends SettingFlags {
@@ -17,7 +18,7 @@ export function register(program: Command): void {
     .addOption(new Option("--supervised").hideHelp())
     .addOption(new Option("--patient").hideHelp())
     .action(async (options: NodeCommandOptions) => {
-      const { EXIT_REFUSED, runNode } = await import("../daemon/index.ts");
+      const { runNode } = await import("../daemon/node-process.ts");
       try {
         const resolved = settingsOf("node", options);
         requireSettings(resolved);

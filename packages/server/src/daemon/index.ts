@@ -17,7 +17,6 @@
 export { Launcher } from "./launcher.ts";
 export { type LocalCluster, openLocalCluster } from "./local-cluster.ts";
 export { LocalProxy } from "./local-proxy.ts";
-export { runNode } from "./node-process.ts";
 export { checkPortsFree } from "./ports.ts";
 export { checkSharedSettings } from "./shared-settings.ts";
 export { EXIT_REFUSED } from "./supervision.ts";
