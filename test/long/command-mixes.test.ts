@@ -5,10 +5,10 @@
  */
 
 import { beforeAll, expect, test } from "vitest";
-import { CASES, type Case } from "../../packages/sim/src/command-mixes/testing/cases.ts";
-import { SLOW, SLOW_DIRECTLY } from "../../packages/sim/src/command-mixes/testing/exemptions.ts";
 import { SharedConnections } from "../../packages/sim/src/command-mixes/testing/shared-connection.ts";
-import { covers, specsOf } from "../../packages/sim/src/command-mixes/testing/specs.ts";
+import { CASES, type Case } from "../../packages/sim/src/examples/cases.ts";
+import { SLOW, SLOW_DIRECTLY } from "../../packages/sim/src/examples/exemptions.ts";
+import { covers, specsOf } from "../../packages/sim/src/examples/specs.ts";
 import { ZONE_TIMING } from "../../packages/sim/src/testing/zone-scenario.ts";
 
 const SLOWDOWN_MAX = 2;

@@ -1,7 +1,11 @@
 /** `npm run bench -- PROGRAM [OPTIONS]` runs one of these benchmarks. */
 const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: string]>> = {
   published: ["./published/main.js", "rates and failover beside Valkey, Kvrocks and etcd, or beside another build"],
-  proxy: ["./proxy/main.js", "the application loads through sherd proxy, beside direct connections and Valkey"],
+  proxy: [
+    "./proxy/main.js",
+    "the application loads through sherd proxy, beside direct connections and Valkey with WAIT",
+  ],
+  sweep: ["./sweep/main.js", "every command and interface beside Valkey, the worst ratio first"],
   scale: ["./scale/main.js", "the rates of 3, 6 and 12 nodes, each limited to a part of a core"],
   large: ["./large/main.js", "rates, memory and restarts with far more data than memory"],
   import: ["./import/main.js", "time of importing, exporting and copying many small keys"],

@@ -13,7 +13,16 @@ export { afterSeconds, closedLoop, type LoadResult } from "./closed-loop.ts";
 export { FaultyBuild, type Mistake } from "./faulty-build.ts";
 export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
-export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, runQueueWaitMs, StealTime } from "./procfs.ts";
+export {
+  cpuSecondsOf,
+  endedChildrenCpuSeconds,
+  mainThreadCpuSeconds,
+  memoryMib,
+  resetPeakMemory,
+  runQueueWaitMs,
+  StealTime,
+  threadsCpuSeconds,
+} from "./procfs.ts";
 export { ProxyProcess, type ProxyProcessOptions } from "./proxy-process.ts";
 export { addressOf, between, HOSTS, NEW_NAMESPACES, Router, sentBy, sentTo, withPeers } from "./router.ts";
 export { permit, printedPlan, SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";

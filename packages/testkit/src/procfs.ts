@@ -1,5 +1,5 @@
 /** Reads process and CPU statistics from Linux's /proc. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 
 const STAT = "/proc/stat";
 /** The first line of /proc/stat has these fields: user nice system idle iowait irq softirq steal. */
@@ -7,6 +7,8 @@ const STEAL = 7;
 const FIELDS = 8;
 /** The unit of times in /proc. It is the same on all common systems. */
 const CLOCK_TICKS_PER_SECOND = 100;
+/** The positions of the user time in a process's `stat`, after its name. The system time follows each. */
+const [OWN_TIMES, CHILDREN_TIMES] = [11, 13];
 
 interface ProcessorTimes {
   readonly stolen: number;
@@ -49,7 +51,21 @@ export function cpuSecondsOf(processIds: readonly number[]): number {
 
 /** Returns the CPU time of a process's main thread, in seconds. */
 export function mainThreadCpuSeconds(processId: number = process.pid): number {
-  const thread = `/proc/${processId}/task/${processId}`;
+  return threadCpuSeconds(`/proc/${processId}/task/${processId}`);
+}
+
+/** Returns the CPU time of a process's running threads, in seconds. It is more precise than `cpuSecondsOf`. */
+export function threadsCpuSeconds(processId: number): number {
+  const threads = `/proc/${processId}/task`;
+  return readdirSync(threads).reduce((sum, id) => sum + threadCpuSeconds(`${threads}/${id}`), 0);
+}
+
+/** Returns the CPU time of this process's children that have ended, in seconds. */
+export function endedChildrenCpuSeconds(): number {
+  return cpuSecondsIn("/proc/self/stat", CHILDREN_TIMES);
+}
+
+function threadCpuSeconds(thread: string): number {
   // The scheduler counts nanoseconds instead of clock ticks, but not every kernel reports them.
   if (!existsSync(`${thread}/schedstat`)) return cpuSecondsIn(`${thread}/stat`);
   return Number.parseInt(readFileSync(`${thread}/schedstat`, "utf8"), 10) / 1e9;
@@ -66,9 +82,9 @@ export function runQueueWaitMs(processId: number): number | undefined {
   }
 }
 
-function cpuSecondsIn(statFile: string): number {
+function cpuSecondsIn(statFile: string, at: number = OWN_TIMES): number {
   const fields = readFileSync(statFile, "utf8").split(") ")[1]?.split(" ") ?? [];
-  return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND;
+  return (Number(fields[at]) + Number(fields[at + 1])) / CLOCK_TICKS_PER_SECOND;
 }
 
 /** Returns a process's resident memory in MiB: the total, its peak, the anonymous part or the file-backed part. */

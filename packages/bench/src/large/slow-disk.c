@@ -1,7 +1,9 @@
 // An LD_PRELOAD library that imitates a network disk with a page cache of 32 MiB. A pread() waits unless the process
 // has recently read its first page. Sequential reads therefore rarely wait, as with the kernel's readahead. Concurrent
-// reads overlap without limit. Writes, mmap() and io_uring are not affected.
+// reads overlap without limit. fsync(), fdatasync() and a write at an offset with O_DSYNC wait for a latency of their
+// own, and overlap too. Other writes, mmap() and io_uring are not affected.
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <stdint.h>
@@ -9,6 +11,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 enum { PAGE_BITS = 12, CACHE_BITS = 13 };
@@ -17,7 +20,7 @@ static _Atomic uint32_t waiting;
 
 // The contents of the file CONTROL_PATH, which slow-disk.ts reads and writes.
 static struct {
-  _Atomic uint32_t latency_us, waiting_max;
+  _Atomic uint32_t latency_us, waiting_max, sync_latency_us;
 } *control;
 
 __attribute__((constructor)) static void map_control(void) {
@@ -52,3 +55,20 @@ ssize_t pread64(int file, void *buffer, size_t length, off_t offset) {
 }
 
 ssize_t pread(int file, void *buffer, size_t length, off_t offset) { return pread64(file, buffer, length, offset); }
+
+#define SYNCING(IS_SYNC, RESULT, NAME, PARAMETERS, ARGUMENTS)                                   \
+  RESULT NAME PARAMETERS {                                                                      \
+    static RESULT(*_Atomic real) PARAMETERS;                                                    \
+    if (real == NULL) real = dlsym(RTLD_NEXT, #NAME);                                           \
+    const uint32_t latency_us = control == NULL ? 0 : control->sync_latency_us;                 \
+    if (latency_us > 0 && (IS_SYNC)) usleep(latency_us);                                        \
+    return real ARGUMENTS;                                                                      \
+  }
+#define HAS_DSYNC (fcntl(file, F_GETFL) & O_DSYNC)
+
+SYNCING(1, int, fsync, (int file), (file))
+SYNCING(1, int, fdatasync, (int file), (file))
+SYNCING(HAS_DSYNC, ssize_t, pwrite, (int file, const void *bytes, size_t length, off_t at), (file, bytes, length, at))
+SYNCING(HAS_DSYNC, ssize_t, pwrite64, (int file, const void *bytes, size_t length, off_t at), (file, bytes, length, at))
+SYNCING(HAS_DSYNC, ssize_t, pwritev, (int file, const struct iovec *parts, int count, off_t at), (file, parts, count, at))
+SYNCING(HAS_DSYNC, ssize_t, pwritev64, (int file, const struct iovec *parts, int count, off_t at), (file, parts, count, at))

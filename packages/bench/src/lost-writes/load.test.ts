@@ -4,15 +4,15 @@ import { RespReplyParser } from "@sherd/client/protocol";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JobLoad } from "./load.ts";
 
-/** Starts a server that stores every job, but fails its first `WAITAOF`. */
+/** Starts a server that stores every job, but fails its first `WAIT`. */
 async function startServer(): Promise<{ port: number; list: string[]; waits: string[] }> {
   const [list, waits]: [string[], string[]] = [[], []];
   const replyTo = ([name = "", ...args]: string[]): string => {
     switch (name.toUpperCase()) {
       case "LPUSH":
         return `:${list.push(args[1] as string)}\r\n`;
-      case "WAITAOF":
-        return waits.push(args.join(" ")) === 1 ? "-UNBLOCKED no longer the master\r\n" : "*2\r\n:1\r\n:1\r\n";
+      case "WAIT":
+        return waits.push(args.join(" ")) === 1 ? "-UNBLOCKED no longer the master\r\n" : ":1\r\n";
       case "LRANGE":
         return `*${list.length}\r\n${list.map((job) => `$${job.length}\r\n${job}\r\n`).join("")}`;
       default:
@@ -39,5 +39,5 @@ test("a job is repeated until a replica has synced it, and is acknowledged only 
   await vi.waitUntil(() => new Set(list).size < list.length, 10_000);
   await load.stop();
   expect(await load.outcome()).toMatchObject({ acknowledged: list.length - 1, lost: 0, doubled: 1, errors: 1 });
-  expect(new Set(waits)).toEqual(new Set(["1 1 0"]));
+  expect(new Set(waits)).toEqual(new Set(["1 0"]));
 });

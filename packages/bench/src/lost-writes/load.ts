@@ -17,7 +17,10 @@ const UNSTEADY_MS_MAX = 90_000;
 export interface Client {
   /** The constructor's type excludes an undefined `replyMapping`. */
   readonly options: Omit<RedisOptions, "replyMapping">;
-  /** A job counts as acknowledged only when `WAITAOF` reports that a replica has synced it too. */
+  /**
+   * A job counts as acknowledged only when `WAIT` reports that a replica has it too. With `appendfsync always`, the
+   * replica has then synced it, because Valkey syncs its AOF before it writes to any socket, also to its master's.
+   */
   readonly waitsForReplica?: boolean;
 }
 
@@ -124,9 +127,9 @@ export class JobLoad {
   }
 
   async #push(redis: Redis, job: Buffer): Promise<void> {
-    // `WAITAOF` covers only its own connection's writes, so the two commands are sent together. Without a timeout, it
+    // `WAIT` covers only its own connection's writes, so the two commands are sent together. Without a timeout, it
     // replies only when it has succeeded.
-    await Promise.all([redis.lpush(KEY, job), this.#client.waitsForReplica && redis.call("WAITAOF", 1, 1, 0)]);
+    await Promise.all([redis.lpush(KEY, job), this.#client.waitsForReplica && redis.call("WAIT", 1, 0)]);
   }
 
   #acknowledge(job: Buffer): void {

@@ -11,15 +11,22 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 import { closedLoop, NEW_NAMESPACES } from "@sherd/testkit";
+import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
-import { Output } from "../pages/output.ts";
+import { ROOT, store } from "../pages/files.ts";
+import { conditionsOfRun, requirePublishable } from "../pages/output.ts";
+import { render } from "../pages/render.ts";
 import { versionOf } from "../published/programs.ts";
-import { FAULTS } from "./faults.ts";
-import { JOBS_PER_SECOND, type Outcome } from "./load.ts";
-import { SYSTEMS } from "./systems.ts";
-import { fullTable, headlineTable, type Run } from "./tables.ts";
+import { FAULTS, type FaultName } from "./faults.ts";
+import { type Outcome } from "./load.ts";
+import { SYSTEMS, type SystemName } from "./systems.ts";
+import { fullTable, type Results, summaryOf } from "./tables.ts";
 
-type Case = Pick<Run, "system" | "fault">;
+interface Case {
+  readonly system: SystemName;
+  readonly fault: FaultName;
+}
+type Run = Case & Outcome;
 
 const RUN_PROGRAM = fileURLToPath(new URL("run.js", import.meta.url));
 const unshare = (...command: string[]): Promise<{ stdout: string }> =>
@@ -37,8 +44,6 @@ const { values } = parseArgs({
 
 function chosen<Name extends string>(option: "only" | "faults", known: Readonly<Record<Name, unknown>>): Name[] {
   const [given, names] = [values[option]?.split(","), Object.keys(known)];
-  if (given !== undefined && values.publish !== undefined)
-    throw new RangeError(`--${option} cannot be used with --publish, because the pages show all systems and faults`);
   const unknown = given?.find((name) => !names.includes(name));
   if (unknown !== undefined) throw new RangeError(`--${option} takes ${names.join(", ")}, not ${unknown}`);
   return (given ?? names) as Name[];
@@ -56,7 +61,9 @@ async function measure({ system, fault }: Case): Promise<Run> {
 const runsEach = wholeNumber("runs", values.runs, 1);
 const parallel = wholeNumber("parallel", values.parallel, 1);
 const [systems, faults] = [chosen("only", SYSTEMS), chosen("faults", FAULTS)];
-const output = new Output("lost-writes", values.publish);
+requirePublishable("lost-writes", values.publish);
+if (values.faults !== undefined && values.publish !== undefined)
+  throw new RangeError("--faults cannot be used with --publish, because the pages show all faults");
 const valkey = `Valkey ${versionOf("valkey-server")}`;
 await unshare("sh", "-c", "ip link && tc qdisc && nft list tables").catch((cause: unknown) => {
   throw new Error("this benchmark needs root, iproute2 and nftables", { cause });
@@ -72,11 +79,16 @@ await closedLoop(
   async () => runs.push(await measure(waiting.shift() as Case)),
 );
 
-output.print(fullTable(runs));
-if (values.publish !== undefined) {
-  output.headline(headlineTable(runs));
-  output.headline(
-    `\nA cell has the total of ${runsEach} runs at ${JOBS_PER_SECOND} writes a second, and the median pause.`,
+const conditions = conditionsOfRun("lost-writes", [valkey]);
+const summariesOf = (system: SystemName): object =>
+  Object.fromEntries(
+    faults.map((fault) => [fault, summaryOf(runs.filter((run) => run.system === system && run.fault === fault))]),
   );
+const results: Results = Object.fromEntries(
+  systems.map((system) => [system, { ...conditions, faults: summariesOf(system) }]),
+);
+process.stdout.write(`${fullTable(results)}\n\n${machineLine()}`);
+if (values.publish !== undefined) {
+  store(ROOT, "lost-writes", results);
+  render(ROOT);
 }
-output.finish([valkey]);

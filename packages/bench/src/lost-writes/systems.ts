@@ -8,12 +8,12 @@ interface System {
   start(router: Router, data: string): Promise<Servers>;
 }
 
-export type SystemName = "valkey" | "waitaof" | "direct" | "proxy";
+export type SystemName = "valkey" | "wait" | "direct" | "proxy";
 
 /** The systems, by their names in `--only`, in the order of the tables. */
 export const SYSTEMS: Readonly<Record<SystemName, System>> = {
   valkey: { title: "Valkey", start: (router, data) => startValkey(router, data, false) },
-  waitaof: { title: "Valkey with `WAITAOF`", start: (router, data) => startValkey(router, data, true) },
+  wait: { title: "Valkey with `WAIT`", start: (router, data) => startValkey(router, data, true) },
   direct: { title: "sherd without the proxy", start: (router, data) => startSherd(router, data, false) },
   proxy: { title: "sherd through the proxy", start: (router, data) => startSherd(router, data, true) },
 };

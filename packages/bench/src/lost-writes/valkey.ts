@@ -23,7 +23,7 @@ export const SENTINEL: Settings = { "down-after-milliseconds": 1_000, "failover-
 
 /**
  * The client asks the sentinels again if its server is silent or refuses a write. It resends nothing by itself, because
- * it could send `WAITAOF` without the write. `failoverDetector` would close it for good during a reconnection.
+ * it could send `WAIT` without the write. `failoverDetector` would close it for good during a reconnection.
  */
 const OPTIONS: Client["options"] = {
   // The sentinel on the host that fails is asked last.

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Results as BusyDay } from "../busy-day/results.ts";
+import type { Results as LostWrites } from "../lost-writes/tables.ts";
 import type { Results as Parts } from "../published/results.ts";
 import type { Results as Scale } from "../scale/results.ts";
 import type { Reports } from "./reports.ts";
@@ -15,6 +16,7 @@ export interface Stored {
   readonly scale: Scale;
   readonly reports: Reports;
   readonly "busy-day": BusyDay;
+  readonly "lost-writes": LostWrites;
   /** The table that a test of the simulator records. */
   readonly waits: string;
   /** The table that the simulator writes with `--publish`, an empty line, and how it was measured. */
@@ -41,6 +43,7 @@ export function storedIn(out: string): Stored {
     scale: read("scale"),
     reports: read("reports"),
     "busy-day": read("busy-day"),
+    "lost-writes": read("lost-writes"),
     waits,
     pauses: readFileSync(`${ROOT}packages/bench/results/pauses.txt`, "utf8"),
   } as Stored;

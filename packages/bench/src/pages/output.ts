@@ -4,8 +4,9 @@ import { requireBundle, sherdVersion } from "../published/programs.ts";
 import { rounded } from "../published/results.ts";
 import { ROOT, store } from "./files.ts";
 import { render } from "./render.ts";
-import type { Report, ReportName } from "./reports.ts";
+import type { Conditions, Report, ReportName } from "./reports.ts";
 
+const LOAD_AVERAGE_AT_START = rounded(loadavg()[0] as number);
 const HIDDEN_VALUE = /^--(beside|cli|data|out|postgres|publish|python)(?==|$)/;
 
 /** Returns the arguments of `npm run bench`, without the paths of this host and without `--publish`. */
@@ -21,15 +22,22 @@ export function commandOf(program: string, args: readonly string[]): string {
   return words.join(" ");
 }
 
-/** Adds the conditions of this run to its output. `others` are the versions of the other systems. */
-function reportOfRun(program: string, others: readonly string[], text: string): Report {
+/** Describes this run at its end. `others` are the versions of the other systems. */
+export function conditionsOfRun(program: string, others: readonly string[]): Conditions {
   const { processors, model, node } = machine();
   return {
     command: commandOf(program, process.argv.slice(2)),
     versions: [`sherd ${sherdVersion()}`, ...others, `Node ${node}`],
     machine: `${processors} cores (${model})`,
-    lines: text.trim().split("\n"),
+    loadAverage: LOAD_AVERAGE_AT_START,
   };
+}
+
+/** Checks the value of `--publish`, if it is given. Call it before measuring. */
+export function requirePublishable(program: string, name: string | undefined): void {
+  if (name === undefined) return;
+  if (name !== program) throw new RangeError(`--publish takes ${program}, not "${name}"`);
+  requireBundle();
 }
 
 /** Prints a program's figures in Markdown. With `--publish NAME`, they also replace that report on the page. */
@@ -38,15 +46,12 @@ export class Output {
   readonly #name: string | undefined;
   readonly #lines: string[] = [];
   readonly #headline: string[] = [];
-  readonly #loadAverage = rounded(loadavg()[0] as number);
 
   /** Create it before measuring, so that a wrong name is refused at once. */
   constructor(program: ReportName, name: string | undefined) {
     this.#program = program;
     this.#name = name;
-    if (name === undefined) return;
-    if (name !== program) throw new RangeError(`--publish takes ${program}, not "${name}"`);
-    requireBundle();
+    requirePublishable(program, name);
   }
 
   print(line: string): void {
@@ -64,8 +69,8 @@ export class Output {
     process.stdout.write(`\n${machineLine()}`);
     if (this.#name === undefined) return;
     const report: Report = {
-      ...reportOfRun(this.#program, others, this.#lines.join("\n")),
-      loadAverage: this.#loadAverage,
+      ...conditionsOfRun(this.#program, others),
+      lines: this.#lines.join("\n").trim().split("\n"),
       ...(this.#headline.length > 0 && { headline: this.#headline }),
     };
     store(ROOT, "reports", { [this.#name]: report });

@@ -79,8 +79,8 @@ test("the page shows the conditions of every stored report, and has no table of 
 
 test("the README shows the headlines of the reports", () => {
   const report = { command: "", versions: [], machine: "", lines: [] };
-  const reports = { "lost-writes": { ...report, headline: ["a", "b"] }, proxy: { ...report, headline: ["c"] } };
-  expect(pagesOf({ reports }).get("README.md")).toMatch(/-->\n\na\nb\n\n<!--.+-->\n\nc\n\n<!--/s);
+  const reports = { proxy: { ...report, headline: ["a", "b"] } };
+  expect(pagesOf({ reports }).get("README.md")).toMatch(/-->\n\na\nb\n\n<!--/);
 });
 
 test("another build takes Valkey's place in the ratio", () => {

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { busyDayBlockOf } from "../busy-day/results.ts";
+import { lostWritesBlocksOf } from "../lost-writes/tables.ts";
 import { blocksOf } from "../published/tables.ts";
 import { chartOf } from "../scale/chart.ts";
 import { capacityBlockOf } from "../scale/pages.ts";
@@ -36,6 +37,7 @@ export function pagesOf(stored: Partial<Stored>): Map<string, string> {
     ...blocksOf(published),
     capacity: capacityBlockOf(scale),
     ...reportBlocksOf(reports),
+    ...lostWritesBlocksOf(stored["lost-writes"] ?? {}),
     "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),
     waits: waits === undefined ? "" : markdownOf(waits),
     pauses: pauses === undefined ? "" : `${markdownOf(pauses)}\n\n${source}`,

@@ -1,12 +1,15 @@
 import { paragraphs } from "../published/tables.ts";
 
-/** The output of one run in Markdown, with the conditions of that run. */
-export interface Report {
+export interface Conditions {
   readonly command: string;
   readonly versions: readonly string[];
   readonly machine: string;
   /** The load average of the minute before the run. */
   readonly loadAverage?: number;
+}
+
+/** The output of one run in Markdown, with the conditions of that run. */
+export interface Report extends Conditions {
   readonly lines: readonly string[];
   /** The README's summary of `lines`. */
   readonly headline?: readonly string[];
@@ -20,25 +23,23 @@ const REPORT_NAMES = [
   "archive",
   "import",
   "large",
-  "lost-writes",
   "operate",
   "proxy",
   "search",
   "standby",
+  "sweep",
   "text",
   "vectors",
 ] as const;
 export type ReportName = (typeof REPORT_NAMES)[number];
 
-function blockOf(report: Report | undefined): string {
-  if (report === undefined) return "";
-  const { lines, command, versions, machine, loadAverage } = report;
+export function conditionsOf({ command, versions, machine, loadAverage }: Conditions): string {
   const before = loadAverage === undefined ? "" : ` The load average before the run was ${loadAverage}.`;
-  return paragraphs(
-    lines.join("\n"),
-    `Measured by \`npm run bench -- ${command}\` with ${versions.join(", ")}, on ${machine}.${before}`,
-  );
+  return `Measured by \`npm run bench -- ${command}\` with ${versions.join(", ")}, on ${machine}.${before}`;
 }
+
+const blockOf = (report: Report | undefined): string =>
+  report === undefined ? "" : paragraphs(report.lines.join("\n"), conditionsOf(report));
 
 /** The generated blocks of the pages, by the names in their markers. */
 export const reportBlocksOf = (reports: Reports): Record<string, string> =>

@@ -7,8 +7,6 @@ import type { Runner } from "./rounds.ts";
 
 export interface ApplicationLoad {
   readonly name: string;
-  /** The README's table has this load. */
-  readonly isHeadline: boolean;
   run(port: number, seconds: number, seed: number): ReturnType<Runner["run"]>;
 }
 
@@ -146,23 +144,19 @@ const jobs =
 
 /** The loads that need sherd's coordinator come first and in a row, so that it stays on the client's node. */
 export const APPLICATION_LOADS: readonly [ApplicationLoad, ...ApplicationLoad[]] = [
-  { name: "web request, shared connection", isHeadline: true, run: shared(request) },
-  { name: "MULTI on three keys, one at a time", isHeadline: false, run: loop(1, 1, enqueue) },
-  { name: "MULTI on three keys, pool", isHeadline: true, run: pooled(enqueue) },
-  { name: "BullMQ job", isHeadline: true, run: jobs("bull") },
-  { name: "BullMQ job with a hash tag", isHeadline: false, run: jobs("{bull}") },
-  {
-    name: "MGET of 20 keys, pool",
-    isHeadline: true,
-    run: pooled((client, random) => readSessions(client, random, 20)),
-  },
-  { name: "session, shared connection", isHeadline: true, run: shared(session) },
-  { name: "session with HGETALL, shared connection", isHeadline: false, run: shared(sessionWith(readProfile)) },
-  { name: "session with ZRANGE, shared connection", isHeadline: false, run: shared(sessionWith(readRanking)) },
-  { name: "session with PUBLISH, shared connection", isHeadline: false, run: shared(sessionWith(publish)) },
-  { name: "session with PING, shared connection", isHeadline: false, run: shared(sessionWith(ping)) },
-  { name: "rate limiter, shared connection", isHeadline: false, run: shared(limit) },
-  { name: "rate limiter, pool", isHeadline: false, run: pooled(limit) },
-  { name: "sliding window, pool", isHeadline: false, run: pooled(slideWindow) },
-  { name: "lock, shared connection", isHeadline: false, run: shared(lock) },
+  { name: "web request, shared connection", run: shared(request) },
+  { name: "MULTI on three keys, one at a time", run: loop(1, 1, enqueue) },
+  { name: "MULTI on three keys, pool", run: pooled(enqueue) },
+  { name: "BullMQ job", run: jobs("bull") },
+  { name: "BullMQ job with a hash tag", run: jobs("{bull}") },
+  { name: "MGET of 20 keys, pool", run: pooled((client, random) => readSessions(client, random, 20)) },
+  { name: "session, shared connection", run: shared(session) },
+  { name: "session with HGETALL, shared connection", run: shared(sessionWith(readProfile)) },
+  { name: "session with ZRANGE, shared connection", run: shared(sessionWith(readRanking)) },
+  { name: "session with PUBLISH, shared connection", run: shared(sessionWith(publish)) },
+  { name: "session with PING, shared connection", run: shared(sessionWith(ping)) },
+  { name: "rate limiter, shared connection", run: shared(limit) },
+  { name: "rate limiter, pool", run: pooled(limit) },
+  { name: "sliding window, pool", run: pooled(slideWindow) },
+  { name: "lock, shared connection", run: shared(lock) },
 ];

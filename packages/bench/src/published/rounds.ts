@@ -77,7 +77,7 @@ export class Turns<Measurement> {
   }
 }
 
-function inTime<Result>(work: Promise<Result>, plannedSeconds = 0): Promise<Result> {
+export function inTime<Result>(work: Promise<Result>, plannedSeconds = 0): Promise<Result> {
   const seconds = plannedSeconds + OVERTIME_SECONDS_MAX;
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error(`no result within ${seconds} s`)), seconds * 1_000);

@@ -46,7 +46,7 @@ const sherd =
     );
 
 export const peer =
-  (system: Flavor, layout: "single" | "pair" | "cluster"): Starter =>
+  (system: Flavor, layout: "single" | "replicated" | "cluster"): Starter =>
   (use) =>
     using(
       (data) => RedisServers[layout](system, data),

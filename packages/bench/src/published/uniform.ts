@@ -50,7 +50,7 @@ const withEtcd: Starter = (use) =>
   );
 
 export const measurePlainClient = (plan: Plan): Promise<Measurements> =>
-  withTargets(plan, [peer("valkey", "pair"), peer("kvrocks", "pair"), withEtcd], (targets) =>
+  withTargets(plan, [peer("valkey", "replicated"), peer("kvrocks", "replicated"), withEtcd], (targets) =>
     comparePlain(targets, plan),
   );
 

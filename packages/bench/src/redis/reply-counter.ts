@@ -4,7 +4,7 @@ const [STRING, ARRAY, ERROR, MINUS, NEWLINE, ZERO] = [0x24, 0x2a, 0x2d, 0x2d, 0x
 export class ReplyCounter {
   /** The number of complete replies so far. */
   count = 0;
-  /** The last error or null reply. No test expects either. */
+  /** The last error, or else "null" after a null reply. */
   refusal: string | undefined;
   /** The number of elements that the current reply still lacks. */
   #open = 1;
@@ -43,7 +43,7 @@ export class ReplyCounter {
     this.#type = 0;
     if (type !== STRING && type !== ARRAY) return this.#endItem(0);
     if (this.#isNegative) {
-      this.refusal = "null";
+      this.refusal ??= "null";
       this.#endItem(0);
     } else if (type === ARRAY) this.#endItem(this.#number);
     else this.#skip = this.#number + 2;

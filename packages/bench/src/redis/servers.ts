@@ -65,12 +65,14 @@ export class RedisServers {
     return RedisServers.#start(flavor, data, [options], () => Promise.resolve());
   }
 
-  /** Starts one primary with one replica. */
-  static pair(flavor: Flavor, data: string): Promise<RedisServers> {
-    return RedisServers.#start(flavor, data, [{}, {}], async (ports) => {
-      const [primary, replica] = ports as [number, number];
-      await until(flavor, replica, ["slaveof", HOST, String(primary)], "OK");
-      await until(flavor, replica, ["info", "replication"], "master_link_status:up");
+  /** Starts one primary with this many replicas. */
+  static replicated(flavor: Flavor, data: string, replicas = 1, options: Options = {}): Promise<RedisServers> {
+    const all = Array.from({ length: 1 + replicas }, () => options);
+    return RedisServers.#start(flavor, data, all, async ([primary, ...others]) => {
+      for (const replica of others) {
+        await until(flavor, replica, ["slaveof", HOST, String(primary)], "OK");
+        await until(flavor, replica, ["info", "replication"], "master_link_status:up");
+      }
     });
   }
 

@@ -1,10 +1,10 @@
-/** Every command in the command table needs a case in `testing/cases.ts`, or an exemption. The suite `command-mixes` runs them. */
+/** Every command in the command table needs a case in `examples/cases.ts`, or an exemption. The suite `command-mixes` runs them. */
 
 import type { CommandSpec } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
-import { CASES } from "./testing/cases.ts";
-import { type Exemption, NEED_NO_CASE, SLOW, SLOW_DIRECTLY } from "./testing/exemptions.ts";
-import { covers, isNamed, SPECS, specsOf } from "./testing/specs.ts";
+import { CASES } from "../examples/cases.ts";
+import { type Exemption, NEED_NO_CASE, SLOW, SLOW_DIRECTLY } from "../examples/exemptions.ts";
+import { covers, isNamed, SPECS, specsOf } from "../examples/specs.ts";
 
 const MEASURED: ReadonlySet<CommandSpec> = new Set(CASES.flatMap(specsOf));
 

@@ -1,13 +1,13 @@
 /**
- * The nodes' statistics of commands and keys do not depend on the route. Every case of `testing/cases.ts` that has keys is
+ * The nodes' statistics of commands and keys do not depend on the route. Every case of `examples/cases.ts` that has keys is
  * pipelined between plain commands, directly and through the proxy, which sends most of them in transactions.
  */
 
 import { SLOT_COUNT } from "sherd/core/base";
 import { beforeAll, expect, test } from "vitest";
+import { CASES } from "../examples/cases.ts";
 import type { ProxiedSite } from "../testing/proxy-scenario.ts";
 import { ZONE_TIMING } from "../testing/zone-scenario.ts";
-import { CASES } from "./testing/cases.ts";
 import { type Route, SharedConnections } from "./testing/shared-connection.ts";
 
 const BEFORE = ["SET session:1 y", "GET session:1", "GET missing"];

@@ -1,6 +1,6 @@
+import { type Case, SCRIPTS, SETUP, VALUES, valueKindOf } from "../../examples/index.ts";
 import { ProxiedSite, ProxyScenario, type TestClient } from "../../testing/proxy-scenario.ts";
 import { SHORT_WINDOWS, ZONE_SETUP } from "../../testing/zone-scenario.ts";
-import { type Case, VALUES } from "./cases.ts";
 
 export type Route = "directly" | "through the proxy";
 type Pipeline = (readonly string[])[];
@@ -14,12 +14,6 @@ const SESSIONS = 500;
 const SCRIPT_RUNS = 110;
 /** A connection begins with few reads in flight, until it has seen that their replies are small. */
 const FIRST_COMMANDS = [...Array.from({ length: 20 }, () => "GET session:0"), "EXPIRE session:0 3600"];
-
-const WRITE = "return redis.call('incr', KEYS[1])";
-const READ = "return redis.call('get', KEYS[1])";
-const LIBRARY = `#!lua name=mixes
-  redis.register_function('write', function(KEYS) ${WRITE} end)
-  redis.register_function{function_name = 'read', callback = function(KEYS) ${READ} end, flags = {'no-writes'}}`;
 
 /** Leaders stay where they are, so that a case does not depend on the traffic of those before it. */
 const SIZES = { store: { cacheBytesMax: 64 * 1024 * 1024 }, traffic: { ...SHORT_WINDOWS, windowMs: 1e9 } };
@@ -55,15 +49,11 @@ export class SharedConnections {
     this.#loader = run.site.direct(run.node);
     const ask = (...command: string[]): string => checked(this.#loader.ask(command))[0]!;
     checked(this.#loader.ask(...Array.from({ length: SESSIONS }, (_, at) => `SET session:${at} x`)));
-    ask("FUNCTION", "LOAD", LIBRARY);
-    ask(..."FT.CREATE index PREFIX 1 document: SCHEMA tag TAG".split(" "));
-    ask("HSET", "document:1", "tag", "a");
-    ask("BF.ADD", "filter", "a");
+    for (const command of SETUP) ask(...command);
     this.#words = {
-      $write: WRITE,
-      $read: READ,
-      $writeSha: ask("SCRIPT", "LOAD", WRITE),
-      $readSha: ask("SCRIPT", "LOAD", READ),
+      ...SCRIPTS,
+      $writeSha: ask("SCRIPT", "LOAD", SCRIPTS.$write),
+      $readSha: ask("SCRIPT", "LOAD", SCRIPTS.$read),
       $dump: ask("DUMP", "session:0"),
       $mdump: ask("SHERD.MDUMP", "session:0").slice("[".length, -1),
       $chunk: ask("BF.SCANDUMP", "filter", "0").slice("[1 ".length, -1),
@@ -110,7 +100,7 @@ export class SharedConnections {
       return commands.map((words) => words.map((word) => this.#words[word] ?? word.replace("#", `${this.#uses}`)));
     });
     const creating = [...new Set(uses.flat(2))].flatMap((key) =>
-      (VALUES[/^(\w+):\d/.exec(key)?.[1] ?? ""] ?? []).map((line) => line.replace("$key", key)),
+      (VALUES[valueKindOf(key)] ?? []).map((line) => line.replace("$key", key)),
     );
     if (creating.length > 0) checked(this.#loader.ask("MULTI", ...creating, "EXEC"));
     return uses;

@@ -23,6 +23,26 @@ export const VALUES: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** Returns the name in `VALUES` that a word of a case would have as a key, once its `#` is replaced. */
+export const valueKindOf = (word: string): string => /^(\w+):\d/.exec(word)?.[1] ?? "";
+
+export const SCRIPTS = {
+  $write: "return redis.call('incr', KEYS[1])",
+  $read: "return redis.call('get', KEYS[1])",
+} as const;
+
+const LIBRARY = `#!lua name=mixes
+  redis.register_function('write', function(KEYS) ${SCRIPTS.$write} end)
+  redis.register_function{function_name = 'read', callback = function(KEYS) ${SCRIPTS.$read} end, flags = {'no-writes'}}`;
+
+/** The commands that create the functions and the index that the cases name, and the filter of `$chunk`. */
+export const SETUP: readonly (readonly string[])[] = [
+  ["FUNCTION", "LOAD", LIBRARY],
+  ...["FT.CREATE index PREFIX 1 document: SCHEMA tag TAG", "HSET document:1 tag a", "BF.ADD filter a"].map((line) =>
+    line.split(" "),
+  ),
+];
+
 /** Commands that are separated by `|` are sent together, and are the case of each of them. */
 const TEXT = `
   APPEND string:# a; DECR string:#; DECRBY string:# 2; DELEX string:# IFEQ 1; DELIFEQ string:# 1; DIGEST string:#
