@@ -15,7 +15,11 @@ const SOURCES = {
   lua: ["build.sh", "patches", "src"],
   stemmers: ["build.sh", "src"],
   vectors: ["build.sh", "src"],
+  bits: ["build.sh", "src"],
 };
+
+/** The modules that are committed as source files. */
+const EMBEDDED = { bits: join(packages, "server/src/core/execution/commands/machinery/kernel/module.ts") };
 
 export const modules = Object.keys(SOURCES);
 
@@ -39,7 +43,10 @@ export function currentRecord(module) {
     const bytes = readFileSync(join(folder, name));
     return [`${name} ${bytes.length}\n`, bytes];
   });
-  return { sources: sha256(...sources), wasm: sha256(readFileSync(join(shipped, `${module}.wasm`))) };
+  return {
+    sources: sha256(...sources),
+    wasm: sha256(readFileSync(EMBEDDED[module] ?? join(shipped, `${module}.wasm`))),
+  };
 }
 
 export const shippedRecord = (module) => JSON.parse(readFileSync(join(shipped, `${module}.json`), "utf8"));

@@ -3,6 +3,7 @@ import { abortCommand, type PagedString } from "../../../../storage/btree/index.
 import { RowKind } from "../../../../storage/store/index.ts";
 import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
+import { kernel } from "../../machinery/kernel/kernel.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
@@ -12,7 +13,7 @@ import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from
 import { isInverted, rangeWithin } from "../strings/string-range.ts";
 import { isStringOrMissing } from "../strings/string-row.ts";
 import { parseBit } from "./bitmap.ts";
-import { onesIn, onesInAll } from "./popcount.ts";
+import { onesIn } from "./popcount.ts";
 
 const BIT_ARGUMENT = err("The bit argument must be 1 or 0.");
 const NO_WORDS = new Int32Array(0);
@@ -37,15 +38,10 @@ function wordsBetween(
 export function countOnes(bytes: Uint8Array, from: number, to: number): number {
   const first = from >> 3;
   const last = to >> 3;
-  const firstMask = 0xff >> (from & 7);
-  const lastMask = 0xff << (7 - (to & 7));
-  if (first === last) return onesIn((bytes[first] as number) & firstMask & lastMask);
-  let ones = onesIn((bytes[first] as number) & firstMask) + onesIn((bytes[last] as number) & lastMask);
-  const { at: aligned, words } = wordsBetween(bytes, first + 1, last);
-  for (let at = first + 1; at < aligned; at += 1) ones += onesIn(bytes[at] as number);
-  ones += onesInAll(words);
-  for (let at = aligned + words.length * 4; at < last; at += 1) ones += onesIn(bytes[at] as number);
-  return ones;
+  const before = (bytes[first] as number) & ~(0xff >> (from & 7));
+  const after = (bytes[last] as number) & (0x7f >> (to & 7));
+  const covered = last - first + 1 === bytes.length ? bytes : bytes.subarray(first, last + 1);
+  return kernel().countOnes(covered) - onesIn(before) - onesIn(after);
 }
 
 /** Returns the position of the first bit that equals `bit` from `from` to `to`, inclusive, or -1 if there is none. */

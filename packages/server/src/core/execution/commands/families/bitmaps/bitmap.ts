@@ -5,6 +5,7 @@ import {
   type Rules,
   rulesAt,
   type Slot,
+  smallCopy,
 } from "../../../../base/index.ts";
 import { abortCommand, type Extent } from "../../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../../storage/store/index.ts";
@@ -12,6 +13,7 @@ import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "../../machinery/argumen
 import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { emits, stores } from "../../machinery/events/rules.ts";
+import { type BitOperation, kernel } from "../../machinery/kernel/kernel.ts";
 import { NO_SCAN_OR_COPY } from "../../machinery/limits/costs.ts";
 import { err, SYNTAX_ERROR, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
@@ -101,84 +103,15 @@ function getBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return bitAt(byte, offset & 7) === 1 ? ONE : ZERO;
 }
 
-/** A BITOP operation. `words` processes 32 bits at a time, unrolled four times, and `byte` processes the remainder. */
-interface Operation {
-  /** Both arrays have the same length, which is a multiple of four. */
-  words(into: Int32Array, source: Int32Array): void;
-  byte(into: number, source: number): number;
-}
-
-const OPERATIONS = {
-  and: {
-    words(into, source) {
-      for (let i = 0; i < source.length; i += 4) {
-        into[i] = (into[i] as number) & (source[i] as number);
-        into[i + 1] = (into[i + 1] as number) & (source[i + 1] as number);
-        into[i + 2] = (into[i + 2] as number) & (source[i + 2] as number);
-        into[i + 3] = (into[i + 3] as number) & (source[i + 3] as number);
-      }
-    },
-    byte: (into, source) => into & source,
-  },
-  or: {
-    words(into, source) {
-      for (let i = 0; i < source.length; i += 4) {
-        into[i] = (into[i] as number) | (source[i] as number);
-        into[i + 1] = (into[i + 1] as number) | (source[i + 1] as number);
-        into[i + 2] = (into[i + 2] as number) | (source[i + 2] as number);
-        into[i + 3] = (into[i + 3] as number) | (source[i + 3] as number);
-      }
-    },
-    byte: (into, source) => into | source,
-  },
-  xor: {
-    words(into, source) {
-      for (let i = 0; i < source.length; i += 4) {
-        into[i] = (into[i] as number) ^ (source[i] as number);
-        into[i + 1] = (into[i + 1] as number) ^ (source[i + 1] as number);
-        into[i + 2] = (into[i + 2] as number) ^ (source[i + 2] as number);
-        into[i + 3] = (into[i + 3] as number) ^ (source[i + 3] as number);
-      }
-    },
-    byte: (into, source) => into ^ source,
-  },
-  not: {
-    words(into, source) {
-      for (let i = 0; i < source.length; i += 1) into[i] = ~(source[i] as number);
-    },
-    byte: (_into, source) => ~source,
-  },
-  andNot: {
-    words(into, source) {
-      for (let i = 0; i < source.length; i += 1) into[i] = (into[i] as number) & ~(source[i] as number);
-    },
-    byte: (into, source) => into & ~source,
-  },
-} satisfies Record<string, Operation>;
-const { and: AND, or: OR, xor: XOR, not: NOT, andNot: AND_NOT } = OPERATIONS;
-
-/** Combines `source` into the start of `into`, which must be aligned to 4 bytes and at least as long. */
-function apply(operation: Operation, into: Uint8Array, source: Uint8Array): void {
-  const words = (source.length >> 4) * 4;
-  const aligned = source.byteOffset % 4 === 0 ? source : source.slice();
-  operation.words(
-    new Int32Array(into.buffer, into.byteOffset, words),
-    new Int32Array(aligned.buffer, aligned.byteOffset, words),
-  );
-  for (let at = words * 4; at < source.length; at += 1) {
-    into[at] = operation.byte(into[at] as number, source[at] as number);
-  }
-}
-
 /** Combines a string, padded with zeros, into `into`. */
-function applyExtents(operation: Operation, into: Uint8Array, extents: readonly Extent[]): void {
+function applyExtents(operation: BitOperation, into: Uint8Array, extents: readonly Extent[]): void {
   let end = 0;
   for (const { offset, bytes } of extents) {
-    if (operation === AND) into.fill(0, end, offset);
-    apply(operation, into.subarray(offset), bytes);
+    if (operation === "and") into.fill(0, end, offset);
+    kernel().combine(operation, into, offset, bytes);
     end = offset + bytes.length;
   }
-  if (operation === AND) into.fill(0, end);
+  if (operation === "and") into.fill(0, end);
 }
 
 type Source = readonly Extent[];
@@ -195,27 +128,27 @@ interface Combination {
 }
 
 /** Copies the first source, and combines the others into it. */
-function fold(operation: Operation, into: Uint8Array, first: Source, others: readonly Source[]): void {
+function fold(operation: BitOperation, into: Uint8Array, first: Source, others: readonly Source[]): void {
   for (const { offset, bytes } of first) into.set(bytes, offset);
-  if (operation === NOT) apply(operation, into, into);
+  if (operation === "not") kernel().combine(operation, into, 0, into);
   for (const source of others) applyExtents(operation, into, source);
 }
 
-const folding = (operation: Operation): Combination => ({
+const folding = (operation: BitOperation): Combination => ({
   sourcesMin: 1,
   costPerByte: 1,
-  isDense: operation === AND || operation === NOT,
+  isDense: operation === "and" || operation === "not",
   fill: (into, first, others) => fold(operation, into, first, others),
 });
 
 /** Combines the first source into the union of the others. */
-const withUnion = (operation: Operation): Combination => ({
+const withUnion = (operation: BitOperation): Combination => ({
   rule: "hasBitopSetOperations",
   sourcesMin: 2,
   costPerByte: 1,
-  isDense: operation === AND,
+  isDense: operation === "and",
   fill(into, first, others) {
-    fold(OR, into, [], others);
+    fold("or", into, [], others);
     applyExtents(operation, into, first);
   },
 });
@@ -224,24 +157,23 @@ const withUnion = (operation: Operation): Combination => ({
 function fillUnique(into: Uint8Array, first: Source, others: readonly Source[]): void {
   const seen = new Uint8Array(into.length);
   for (const { offset, bytes } of [first, ...others].flat()) {
-    for (let i = 0, at = offset; i < bytes.length; i += 1, at += 1) {
-      const bits = bytes[i] as number;
-      const earlier = seen[at] as number;
-      into[at] = ((into[at] as number) & ~bits) | (bits & ~earlier);
-      seen[at] = earlier | bits;
-    }
+    const unseen = smallCopy(bytes);
+    kernel().combine("andNot", unseen, 0, seen.subarray(offset, offset + bytes.length));
+    kernel().combine("andNot", into, offset, bytes);
+    kernel().combine("or", into, offset, unseen);
+    kernel().combine("or", seen, offset, bytes);
   }
 }
 
 const COMBINATIONS: ReadonlyMap<string, Combination> = new Map<string, Combination>([
-  ["and", folding(AND)],
-  ["or", folding(OR)],
-  ["xor", folding(XOR)],
-  ["not", folding(NOT)],
-  ["diff", { ...folding(AND_NOT), rule: "hasBitopSetOperations", sourcesMin: 2 }],
-  ["diff1", withUnion(AND_NOT)],
-  ["andor", withUnion(AND)],
-  // It handles single bytes, where the others handle four at a time.
+  ["and", folding("and")],
+  ["or", folding("or")],
+  ["xor", folding("xor")],
+  ["not", folding("not")],
+  ["diff", { ...folding("andNot"), rule: "hasBitopSetOperations", sourcesMin: 2 }],
+  ["diff1", withUnion("andNot")],
+  ["andor", withUnion("and")],
+  // It makes four passes over each source.
   ["one", { rule: "hasBitopSetOperations", sourcesMin: 1, costPerByte: 4, fill: fillUnique }],
 ]);
 

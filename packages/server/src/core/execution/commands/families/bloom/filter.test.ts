@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { PAGING } from "../../../../base/index.ts";
 import { scaled } from "../../../../base/testing/scale.ts";
 import { DEFAULT_PARAMETERS, encodeHeader, newFilter } from "../../../../bloom/index.ts";
-import { murmurHash64 } from "../../machinery/hashing/murmur.ts";
+import { kernel } from "../../machinery/kernel/kernel.ts";
 import { chunksOf, loadChunks, numbered, PAGINGS, rowsWith } from "../../testing/filters.ts";
 import { bloomFilters } from "../../testing/random-filters.ts";
 import { type Rows, shown } from "../../testing/rows.ts";
@@ -16,9 +16,10 @@ test("the bits of an item are those that 64-bit arithmetic gives", () => {
   const hash = new ItemHash();
   fc.assert(
     fc.property(fc.uint8Array(), fc.nat(1_074), fc.integer({ min: 1, max: 2 ** 32 }), (item, index, bits) => {
-      const a = murmurHash64(item, 0xc6a4a7935bd1e995n);
+      const a = kernel().murmurHash64(item, 0xc6a4a7935bd1e995n).getBigUint64(0, true);
       hash.set(item);
-      const expected = BigInt.asUintN(64, a + BigInt(index) * murmurHash64(item, a)) % BigInt(bits);
+      const expected =
+        BigInt.asUintN(64, a + BigInt(index) * kernel().murmurHash64(item, a).getBigUint64(0, true)) % BigInt(bits);
       expect(hash.bitAt(index, bits)).toBe(Number(expected));
     }),
     { numRuns: scaled(1_000) },

@@ -1,4 +1,4 @@
-import { murmurHash64 } from "../../machinery/hashing/murmur.ts";
+import { kernel } from "../../machinery/kernel/kernel.ts";
 
 const SEED = 0xc6a4_a793_5bd1_e995n;
 const TWO_16 = 0x1_0000;
@@ -15,9 +15,9 @@ export class ItemHash {
   readonly #halves = new DataView(new ArrayBuffer(16));
 
   set(item: Uint8Array): void {
-    const a = murmurHash64(item, SEED);
+    const a = kernel().murmurHash64(item, SEED).getBigUint64(0, true);
     this.#halves.setBigUint64(0, a);
-    this.#halves.setBigUint64(8, murmurHash64(item, a));
+    this.#halves.setBigUint64(8, kernel().murmurHash64(item, a).getBigUint64(0, true));
   }
 
   /** `bits` must be at most 2^32. */

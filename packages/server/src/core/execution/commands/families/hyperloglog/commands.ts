@@ -1,6 +1,6 @@
 import type { Slot } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
-import type { Row } from "../../../../storage/store/index.ts";
+import { type Row, RowKind } from "../../../../storage/store/index.ts";
 import { toNumberIfSafe } from "../../machinery/arguments/integer-text.ts";
 import { emits, readsFirstKey } from "../../machinery/events/rules.ts";
 import { errorReply, WRONG_TYPE } from "../../machinery/replies/errors.ts";
@@ -12,16 +12,18 @@ import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { rowsOf } from "../collections/collection.ts";
 import { isStringOrMissing, putString } from "../strings/string-row.ts";
-import { estimate, REGISTERS } from "./estimate.ts";
+import { denseRegister } from "./dense.ts";
+import { REGISTERS } from "./estimate.ts";
 import {
   cachedCardinalityOf,
   EMPTY_SKETCH,
+  encodeSketch,
   HEADER_BYTES,
   hasSketchHeader,
   isDense,
-  mergeInto,
   SKETCH_BYTES_MAX,
   Sketch,
+  Union,
 } from "./sketch.ts";
 import { areValidRuns } from "./sparse.ts";
 
@@ -57,7 +59,8 @@ function validated(context: CommandContext, sketch: Uint8Array): Uint8Array {
 function add(context: CommandContext, slot: Slot, args: Args): Reply {
   const key = arg(args, 0);
   const [row = null] = rowsOf(context, slot, [key]);
-  const sketch = new Sketch(validated(context, storedSketch(context, slot, key, row)));
+  const stored = validated(context, storedSketch(context, slot, key, row));
+  const sketch = new Sketch(stored);
   let isChanged = row === null;
   for (let at = 1; at < args.length; at += 1) {
     const element = arg(args, at);
@@ -65,45 +68,53 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
     if (sketch.add(element)) isChanged = true;
   }
   if (!isChanged) return ZERO;
-  putString(context, slot, key, sketch.encode(), row?.expiresAtMs ?? 0);
+  const { length } = stored;
+  const staysOneRow = row?.kind === RowKind.string && length <= context.pages.paging.rowBytesMax;
+  if (staysOneRow && isDense(stored) && context.editRow !== undefined) {
+    const applyInPlace = (bytes: Uint8Array): void => sketch.applyInPlace(bytes);
+    context.editRow(slot, key, { lengthBefore: length, lengthAfter: length, chargedBytes: length, applyInPlace });
+  } else putString(context, slot, key, sketch.encode(), row?.expiresAtMs ?? 0);
   return ONE;
 }
 
-/** Returns the registers of the keys' union, with one byte each. It holds only one of the sketches at a time. */
-function unionOf(context: CommandContext, slot: Slot, keys: Args, rows: readonly (Row | null)[]) {
-  const registers = new Uint8Array(REGISTERS);
-  let hasDense = false;
+/** Returns the keys' union. It holds only one of the sketches at a time. */
+function unionOf(context: CommandContext, slot: Slot, keys: Args, rows: readonly (Row | null)[]): Union {
+  const union = new Union();
   chargeOrAbort(context, PASS_WORK_BYTES);
   for (const [at, row] of rows.entries()) {
     const sketch = storedSketch(context, slot, arg(keys, at), row);
-    if (isDense(sketch)) {
-      hasDense = true;
-      chargeOrAbort(context, PASS_WORK_BYTES);
-    }
-    mergeInto(registers, validated(context, sketch));
+    if (isDense(sketch)) chargeOrAbort(context, PASS_WORK_BYTES);
+    union.add(validated(context, sketch));
   }
-  return { registers, hasDense };
+  return union;
 }
 
 function count(context: CommandContext, slot: Slot, keys: Args): Reply {
   const rows = rowsOf(context, slot, keys);
   const cached =
     keys.length === 1 ? cachedCardinalityOf(storedSketch(context, slot, arg(keys, 0), rows[0] ?? null)) : undefined;
-  return { type: "integer", value: toNumberIfSafe(cached ?? estimate(unionOf(context, slot, keys, rows).registers)) };
+  if (cached !== undefined) return { type: "integer", value: toNumberIfSafe(cached) };
+  return { type: "integer", value: unionOf(context, slot, keys, rows).estimate(arg(keys, 0), keys.length) };
 }
 
-function merge(context: CommandContext, slot: Slot, keys: Args): Reply {
-  const rows = rowsOf(context, slot, keys);
-  const { registers: union, hasDense } = unionOf(context, slot, keys, rows);
-  const target = new Sketch(storedSketch(context, slot, arg(keys, 0), rows[0] ?? null));
-  if (hasDense) target.makeDense();
+/** Merges registers into a sparse sketch one by one, as Redis does. That decides where its runs are split. */
+function raisedTo(context: CommandContext, stored: Uint8Array, registers: Uint8Array): Uint8Array {
+  const target = new Sketch(stored);
   for (let index = 0; index < REGISTERS; index += 1) {
-    const value = union[index] as number;
+    const value = denseRegister(registers, index);
     if (value === 0) continue;
     chargeOrAbort(context, target.scannedBytes);
     target.raise(index, value);
   }
-  putString(context, slot, arg(keys, 0), target.encode(), rows[0]?.expiresAtMs ?? 0);
+  return target.encode();
+}
+
+function merge(context: CommandContext, slot: Slot, keys: Args): Reply {
+  const rows = rowsOf(context, slot, keys);
+  const { registers, hasDense } = unionOf(context, slot, keys, rows);
+  const stored = storedSketch(context, slot, arg(keys, 0), rows[0] ?? null);
+  const merged = hasDense ? encodeSketch(stored, registers) : raisedTo(context, stored, registers);
+  putString(context, slot, arg(keys, 0), merged, rows[0]?.expiresAtMs ?? 0);
   return OK;
 }
 

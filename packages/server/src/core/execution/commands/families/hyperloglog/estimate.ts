@@ -35,18 +35,14 @@ function tau(share: number): number {
   }
 }
 
-/** `registers` has one byte per register. */
-export function estimate(registers: Uint8Array): bigint {
-  const histogram = new Uint16Array(64);
-  for (let at = 0; at < REGISTERS; at += 1) {
-    const rank = registers[at] as number;
-    histogram[rank] = (histogram[rank] as number) + 1;
-  }
+/** `histogram` says how many registers have each value. */
+export function estimate(histogram: Int32Array): number | bigint {
   const countOf = (rank: number): number => histogram[rank] as number;
   let sum = REGISTERS * tau((REGISTERS - countOf(RANK_BITS + 1)) / REGISTERS);
   for (let rank = RANK_BITS; rank >= 1; rank -= 1) sum = (sum + countOf(rank)) / 2;
   sum += REGISTERS * sigma(countOf(0) / REGISTERS);
   const cardinality = Math.round((ALPHA * REGISTERS * REGISTERS) / sum);
+  if (Number.isSafeInteger(cardinality)) return cardinality;
   // Only forged registers give an estimate beyond 64 bits.
   return cardinality < Number(INT64_MAX) ? BigInt(cardinality) : INT64_MAX;
 }

@@ -46,8 +46,8 @@ export interface RowAccess {
   /** Applies several puts and deletes together. A value that moves from one of the keys to another keeps its pages. */
   change(changes: readonly RowChange[]): void;
   /**
-   * Edits in place the head row that `get` has just returned, which is the row of a collection or of a string with
-   * pages. Transactions and scripts buffer their writes, and lack this method.
+   * Edits in place the row that `get` has just returned, such as the head row of a collection, or a HyperLogLog.
+   * Transactions and scripts buffer their writes, and lack this method.
    */
   editRow?(slot: Slot, key: Uint8Array, edit: RowEdit): void;
   /**

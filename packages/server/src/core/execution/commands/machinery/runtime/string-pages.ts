@@ -81,7 +81,8 @@ export function readRange(
   from: number,
   to: number,
 ): Uint8Array | undefined {
-  if (row.kind === RowKind.string) return row.payload.subarray(from, to);
+  if (row.kind === RowKind.string)
+    return to - from === row.payload.length ? row.payload : row.payload.subarray(from, to);
   return openPaged(context, slot, key, row).read(from, to);
 }
 
