@@ -220,7 +220,6 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     get events() {
       return context.events;
     },
-    pops: context.pops,
     presenceOf: (slot, key) => context.presenceOf?.(slot, key),
     get(slot, key) {
       found = context.get(slot, key);
@@ -257,7 +256,9 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     lengthOf: (slot, key) => context.lengthOf(slot, key),
     charge: (bytes) => context.charge(bytes),
     chargeBuffered: (bytes) => context.chargeBuffered?.(bytes),
-    replyBytesMax: context.replyBytesMax,
+    get isPreempted() {
+      return context.isPreempted === true;
+    },
     get missCount() {
       return context.missCount;
     },
@@ -267,19 +268,19 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     escalate: () => context.escalate?.() === true,
     speculativeWorkLeft: () => context.speculativeWorkLeft?.() ?? Number.POSITIVE_INFINITY,
     requireDiskSpace: () => context.requireDiskSpace?.() !== false,
-    isOverCeiling: context.isOverCeiling,
     ...unobservedPartsOf(context),
   };
 }
 
 function unobservedPartsOf(context: CommandContext) {
-  const { scripts, slices, history, suspension, fencing } = context;
+  const { scripts, slices, history, suspension, fencing, pops, replyBytesMax, isOverCeiling } = context;
   const idleSecondsOf = (key: Uint8Array): number | undefined => context.idleSecondsOf?.(key);
   const setTouchesKeys = (touches: boolean): void => context.setTouchesKeys?.(touches);
   const setLookupCounts = (hits: number, misses: number): void => context.setLookupCounts?.(hits, misses);
   const withinWork = <Result>(workMax: number, run: () => Result): Result | undefined =>
     context.withinWork?.(workMax, run);
-  return { scripts, slices, history, suspension, fencing, idleSecondsOf, setTouchesKeys, setLookupCounts, withinWork };
+  const fields = { scripts, slices, history, suspension, fencing, pops, replyBytesMax, isOverCeiling };
+  return { ...fields, idleSecondsOf, setTouchesKeys, setLookupCounts, withinWork };
 }
 
 /** The message kinds, by the first byte of the message (docs/formats/messages.md). */

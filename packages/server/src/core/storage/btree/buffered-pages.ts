@@ -22,6 +22,8 @@ const LOOKUP_WORK_BYTES = 512;
 
 /** Beyond this many buffered pages, memory matters more than the cost of allocating them. */
 const SHARING_PAGES_MAX = 256;
+/** More pages may share buffers while all their versions have at most this size, if they die with their command. */
+const SHARING_BYTES_MAX: number = 4 * 1024 * 1024;
 
 const NO_PAGES: readonly UnlinkedPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
@@ -50,6 +52,8 @@ export class BufferedPages {
   /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
   hasOverflowPages: boolean;
   #changes: Map<number, Uint8Array | null> | undefined = undefined;
+  /** The total size of all versions of the buffered pages. */
+  #bufferedBytes = 0;
   /** The roots of the subtrees that the command has removed. */
   unlinked: readonly UnlinkedPage[] = NO_PAGES;
   /** Pending edits of pages that are not buffered. */
@@ -216,8 +220,9 @@ export class BufferedPages {
     if (this.edits.length > 0) this.forgetEdits(number);
     if (this.#changes === undefined) this.#changes = new Map();
     this.#changes.set(number, page);
+    this.#bufferedBytes += page?.length ?? 0;
     if (this.#changes.size <= SHARING_PAGES_MAX) return;
-    separateNextPages();
+    if (this.#bufferedBytes > SHARING_BYTES_MAX || this.#store.keepsPages === true) separateNextPages();
     if (this.#growingLeaves?.get(number)?.page !== page) this.#growingLeaves?.delete(number);
   }
 

@@ -1,9 +1,19 @@
-import { EMPTY_BYTES, OWN_BUFFER_BYTES_MIN, u16At } from "../../base/index.ts";
+import { bytesEqual, EMPTY_BYTES, OWN_BUFFER_BYTES_MIN, u16At } from "../../base/index.ts";
 import { abortCommand, CommandAborted } from "./abort.ts";
-import { INLINE_NAME_BYTES_MAX, inlineNameBytes, overflowBytesOf, valueLengthAt, valuePrefix } from "./entry-body.ts";
+import {
+  compareInlineBodies,
+  hasInlineValue,
+  INLINE_NAME_BYTES_MAX,
+  inlineNameBytes,
+  overflowBytesOf,
+  valueLengthAt,
+  valuePrefix,
+} from "./entry-body.ts";
 import { compareNameAt, hasNameAt, nameAt, valueAt } from "./overflow.ts";
 import {
+  bodyAt,
   childAt,
+  compareKeys,
   elementsBefore,
   entryCountOf,
   entryHeaderAt,
@@ -107,25 +117,10 @@ export abstract class Cursor<Source extends Pages = Pages> {
     return this.path[depth] as Uint8Array;
   }
 
-  /** Compares an entry with a key and name. Returns a negative number, 0 or a positive number. */
-  protected compare(page: Uint8Array, entry: number, key: Uint8Array, name: Uint8Array): number {
-    const header = entryHeaderAt(page, entry);
-    for (let i = 0; i < this.shape.keyBytes; i += 1) {
-      const difference = (page[header + i] as number) - (key[i] as number);
-      if (difference !== 0) return difference;
-    }
-    return compareNameAt(page, entry, name, this.pages);
-  }
-
   /** Compares the current element's key with `key`. */
   compareKey(key: Uint8Array): number {
     const page = this.path[this.depth] as Uint8Array;
-    const header = entryHeaderAt(page, this.pathEntries[this.depth] as number);
-    for (let i = 0; i < key.length; i += 1) {
-      const difference = (page[header + i] as number) - (key[i] as number);
-      if (difference !== 0) return difference;
-    }
-    return 0;
+    return compareKeys(page, entryHeaderAt(page, this.entry), key, 0, key.length);
   }
 
   /** Compares the current element with that of another cursor, whose tree must have the same ordering. */
@@ -139,13 +134,14 @@ export abstract class Cursor<Source extends Pages = Pages> {
 
   #compareWith(page: Uint8Array, entry: number, other: Cursor): number {
     const otherPage = other.path[other.depth] as Uint8Array;
-    const header = entryHeaderAt(page, entry);
-    const otherHeader = entryHeaderAt(otherPage, other.pathEntries[other.depth] as number);
-    for (let i = 0; i < this.shape.keyBytes; i += 1) {
-      const difference = (page[header + i] as number) - (otherPage[otherHeader + i] as number);
-      if (difference !== 0) return difference;
-    }
-    return compareNameAt(page, entry, other.name, this.pages);
+    const otherEntry = other.entry;
+    const otherHeader = entryHeaderAt(otherPage, otherEntry);
+    const order = compareKeys(page, entryHeaderAt(page, entry), otherPage, otherHeader, this.shape.keyBytes);
+    if (order !== 0) return order;
+    return (
+      compareInlineBodies(page, bodyAt(page, entry), otherPage, bodyAt(otherPage, otherEntry)) ??
+      compareNameAt(page, entry, other.name, this.pages)
+    );
   }
 
   /** Finds by binary search the page's first entry that is not less than the key and name. Sets `isExactMatch`. */
@@ -495,5 +491,9 @@ export abstract class Cursor<Source extends Pages = Pages> {
   /** The length of the value. Never reads an overflow page. */
   get valueLength(): number {
     return valueLengthAt(this.path[this.depth] as Uint8Array, this.pathEntries[this.depth] as number);
+  }
+
+  hasValue(value: Uint8Array): boolean {
+    return hasInlineValue(this.path[this.depth] as Uint8Array, this.entry, value) ?? bytesEqual(this.value, value);
   }
 }

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, runToEnd, type Steps } from "../../base/index.ts";
+import { compareKeys } from "./page.ts";
 import { ascendingIndexes, RadixSort } from "./radix-sort.ts";
 
 /** The initial estimate of an element's name length. */
@@ -57,6 +58,11 @@ export class ElementBatch {
 
   valueOf(index: number): Uint8Array {
     return this.#values.subarray(index * this.valueBytes, (index + 1) * this.valueBytes);
+  }
+
+  /** Compares the key at an offset of a page with that of an element. */
+  compareKey(page: Uint8Array, at: number, index: number): number {
+    return compareKeys(page, at, this.#bytes, this.#starts[index] as number, this.keyBytes);
   }
 
   nameBytesOf(index: number): number {

@@ -4,6 +4,8 @@ import { ascendingIndexes, RadixSort } from "./radix-sort.ts";
 
 /** The initial estimate of the length of an element's name and value. */
 const BODY_BYTES = 24;
+/** A list that grows gets room for at least this many more elements, because an allocation costs as much as ten. */
+const SPARE_ELEMENTS = 128;
 
 /**
  * The elements of a command that runs in steps. They are packed into one array, as key, name and value, and values may
@@ -68,8 +70,9 @@ export class ElementList {
     const start = this.#offsets[2 * count] as number;
     const valueAt = start + keyBytes + to - from;
     const end = valueAt + value.length;
-    if (end > this.bytes.length) this.bytes = grown(this.bytes, new Uint8Array(2 * end));
-    if (2 * count + 3 > this.#offsets.length) this.#offsets = grown(this.#offsets, new Uint32Array(4 * count + 3));
+    if (end > this.bytes.length) this.bytes = grown(this.bytes, new Uint8Array(2 * end + SPARE_ELEMENTS * BODY_BYTES));
+    if (2 * count + 3 > this.#offsets.length)
+      this.#offsets = grown(this.#offsets, new Uint32Array(4 * count + 3 + 2 * SPARE_ELEMENTS));
     const { bytes } = this;
     copyPart(bytes, start, keys, keyAt, keyAt + keyBytes);
     copyPart(bytes, start + keyBytes, names, from, to);

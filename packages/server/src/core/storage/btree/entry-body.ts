@@ -89,7 +89,7 @@ export function encodeBody(
   const first = writer.numberOverflowPages(Math.ceil(overflowBytes / pageBytes));
   putU32(body, FIRST_PAGE_AT, first);
   for (let from = 0; from < overflowBytes; from += pageBytes) {
-    const overflow = new Uint8Array(Math.min(pageBytes, overflowBytes - from));
+    const overflow = allocatePage(Math.min(pageBytes, overflowBytes - from));
     const namePart = name.subarray(inlineBytes + from, inlineBytes + from + overflow.length);
     const valueFrom = Math.max(0, inlineBytes + from - name.length);
     overflow.set(namePart);
@@ -180,6 +180,36 @@ export function valuePrefix(page: Uint8Array, entry: number): Uint8Array {
 export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   return page.subarray(body + 2 + u16At(page, body), bodyAt(page, entry + 1));
+}
+
+/**
+ * Tests whether an entry has this value. Returns undefined if that depends on its overflow pages. The comparison starts
+ * at the last byte, because values often share a prefix.
+ */
+export function hasInlineValue(page: Uint8Array, entry: number, value: Uint8Array): boolean | undefined {
+  if (valueLengthAt(page, entry) !== value.length) return false;
+  const body = bodyAt(page, entry);
+  const nameBytes = inlineNameBytes(page, body);
+  if (nameBytes < 0) return undefined;
+  for (let i = value.length - 1; i >= 0; i -= 1) if (page[body + 2 + nameBytes + i] !== value[i]) return false;
+  return true;
+}
+
+/** Compares the names of two entries. Returns undefined unless both have inline bodies. */
+export function compareInlineBodies(
+  page: Uint8Array,
+  body: number,
+  otherPage: Uint8Array,
+  otherBody: number,
+): number | undefined {
+  const length = u16At(page, body);
+  const otherLength = u16At(otherPage, otherBody);
+  if (((length | otherLength) & OVERFLOW_FLAG) !== 0) return undefined;
+  for (let i = 2, end = 2 + Math.min(length, otherLength); i < end; i += 1) {
+    const difference = (page[body + i] as number) - (otherPage[otherBody + i] as number);
+    if (difference !== 0) return difference;
+  }
+  return length - otherLength;
 }
 
 /**

@@ -26,6 +26,8 @@ interface PageReader {
 export interface PageStore extends PageReader {
   /** The sizes above which values are split into pages at the command's format level. */
   readonly paging: Paging;
+  /** True if the store keeps the pages that it is given, and does not copy them. */
+  readonly keepsPages?: boolean;
   /** The work meter, which tells the peers that the node is busy. Work that is added here is not charged. */
   readonly meter?: { add(bytes: number): void } | undefined;
   /**

@@ -61,6 +61,15 @@ export function hasKeyAt(page: Uint8Array, entry: number, key: Uint8Array): bool
   return page.subarray(header, header + keyBytesOf(page)).every((byte, at) => byte === key[at]);
 }
 
+/** Compares the `length` bytes at an offset of a page with those at an offset of other bytes. */
+export function compareKeys(page: Uint8Array, at: number, other: Uint8Array, otherAt: number, length: number): number {
+  for (let i = 0; i < length; i += 1) {
+    const difference = (page[at + i] as number) - (other[otherAt + i] as number);
+    if (difference !== 0) return difference;
+  }
+  return 0;
+}
+
 /** Returns the total size of an entry's header and body. */
 export const entryBytesAt = (page: Uint8Array, entry: number): number =>
   entryHeaderBytesOf(page) + bodyAt(page, entry + 1) - bodyAt(page, entry);

@@ -2,6 +2,7 @@ import { CommandAborted } from "./abort.ts";
 import { BufferedTree } from "./buffered-tree.ts";
 import type { ElementBatch } from "./element-batch.ts";
 import { planRemove } from "./leaf-edits.ts";
+import { compareNameAt } from "./overflow.ts";
 import {
   bodyAt,
   childAt,
@@ -78,6 +79,12 @@ export abstract class TreeWithRemoval extends BufferedTree {
     this.#shrinkRoot();
   }
 
+  /** Compares an entry with an element. Returns a negative number, 0 or a positive number. */
+  #compare(page: Uint8Array, entry: number, elements: ElementBatch, index: number): number {
+    const order = elements.compareKey(page, entryHeaderAt(page, entry), index);
+    return order !== 0 ? order : compareNameAt(page, entry, elements.nameOf(index), this.pages);
+  }
+
   /** Implements `removeAll` for the subtree of one page. */
   #removeBelow(number: number, elements: ElementBatch, order: Uint32Array): Fill {
     const page = this.pageOf(number);
@@ -85,9 +92,7 @@ export abstract class TreeWithRemoval extends BufferedTree {
     const entries: number[] = [];
     for (let i = 0, entry = 0; i < order.length; i += 1, entry += 1) {
       const index = order[i] as number;
-      const key = elements.keyOf(index);
-      const name = elements.nameOf(index);
-      while (this.compare(page, entry, key, name) < 0) entry += 1;
+      while (this.#compare(page, entry, elements, index) < 0) entry += 1;
       entries.push(entry);
     }
     for (const entry of entries) this.pages.deleteOverflowPages(page, entry, entry + 1);
@@ -152,7 +157,7 @@ export abstract class TreeWithRemoval extends BufferedTree {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const index = order[middle] as number;
-      if (this.compare(page, entry, elements.keyOf(index), elements.nameOf(index)) > 0) low = middle + 1;
+      if (this.#compare(page, entry, elements, index) > 0) low = middle + 1;
       else high = middle;
     }
     return low;

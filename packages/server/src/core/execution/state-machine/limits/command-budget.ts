@@ -8,9 +8,11 @@ import {
   REPLY_BYTES_MAX,
   rulesAt,
   SMALL_VALUE_BYTES_MAX,
+  u16At,
 } from "../../../base/index.ts";
 import { ROW_WORK_BYTES, type WorkMeter } from "../../admission/index.ts";
 import { READ_OVER_LIMITS, type Reply } from "../../commands/index.ts";
+import { PAGE_NAME_BYTES } from "../pages/page-names.ts";
 import { type CommandLimits, limitError, NO_LIMITS } from "./command-limits.ts";
 
 /**
@@ -50,6 +52,8 @@ export class CommandBudget {
   speculationEndBytes = 0;
   /** The argument of the first `abortWith`. */
   firstError: Reply | undefined = undefined;
+  /** True for a read that runs without waiting for admission control, and thus with a lowered limit. */
+  isPreemptible = false;
   readonly latin1: (bytes: Uint8Array) => string;
   readonly meter: WorkMeter;
   /** The shard's format level, which selects the limits and the texts of their errors. */
@@ -76,6 +80,7 @@ export class CommandBudget {
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
     this.firstError = undefined;
+    this.isPreemptible = false;
     this.speculationEndBytes = 0;
     this.shardLevel = level;
     this.#rememberAllBelow = rulesAt(level).chargesRepeatedReadsAsWork
@@ -134,6 +139,10 @@ export class CommandBudget {
     return this.workLeft >= 0 && this.valuesLeft >= 0 && this.lookupsLeft >= 0;
   }
 
+  get isPreempted(): boolean {
+    return this.isPreemptible && this.valuesLeft >= 0 && !this.isWithinLimits;
+  }
+
   /** Makes the command abort with this error. It exhausts the budget, so that the command stops as at a limit. */
   protected abortWith(error: Reply): void {
     this.firstError ??= error;
@@ -176,13 +185,19 @@ export class CommandBudget {
   protected chargeValue(key: Uint8Array, bytes: number, database = 0): boolean {
     const remembersAll = this.valuesLeft < this.#rememberAllBelow;
     if (bytes > SMALL_VALUE_BYTES_MAX || remembersAll) {
-      const name = `${database} ${mapKeyOf(this.latin1(key))}`;
-      if (this.chargedValues.has(name)) return this.valuesLeft >= 0;
-      this.chargedValues.add(name);
+      const { size } = this.chargedValues;
+      if (this.chargedValues.add(this.#nameOf(key, database)).size === size) return this.valuesLeft >= 0;
       if (remembersAll) this.valuesLeft -= REMEMBERED_ROW_BYTES + key.length;
     }
     this.valuesLeft -= bytes;
     return this.valuesLeft >= 0;
+  }
+
+  /** A command may read thousands of pages, so a key that has the length of a page's name is packed directly. */
+  #nameOf(key: Uint8Array, database: number): string {
+    if (key.length !== PAGE_NAME_BYTES || database !== 0) return `${database} ${mapKeyOf(this.latin1(key))}`;
+    // The first character is not a digit, so the two forms never collide.
+    return String.fromCharCode(0, u16At(key, 0), u16At(key, 2), u16At(key, 4), u16At(key, 6), u16At(key, 8));
   }
 
   chargePage(name: Uint8Array, bytes: number): boolean {

@@ -131,8 +131,8 @@ export class ShardReader implements StateReader {
     context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);
     // A read that returns a single value, as GET does, would share its rows anyway.
     if (slices === undefined && spec.replies[0] !== "bulk") context.pages.borrowed.begin(spec.replies);
-    const hasWorkLimit = workMax < context.limits.workBytesMax;
-    if (hasWorkLimit) context.limitWork(workMax);
+    context.isPreemptible = workMax < context.limits.workBytesMax;
+    if (context.isPreemptible) context.limitWork(workMax);
     const locks = isLinearizable ? this.#state.participant.lockingBatch?.reads.begin() : undefined;
     context.locks = locks;
     if (locks !== undefined && SCRIPT_QUERIES.has(spec)) locks.readsScripts();
@@ -152,7 +152,7 @@ export class ShardReader implements StateReader {
     }
     if (slices?.isSuspended === true) slices.suspend(scripts);
     // A read that has only exceeded the lowered limit `workMax` has not failed. It runs again once it is admitted.
-    this.wasPreempted = slices?.isSuspended ?? (hasWorkLimit && context.valuesLeft >= 0 && !context.charge(0));
+    this.wasPreempted = slices?.isSuspended ?? context.isPreempted;
     return this.wasPreempted ? ABORTED : context.resultOfAbort();
   }
 

@@ -8,6 +8,7 @@ import type { Edit } from "./in-place-editor.ts";
 type Args = readonly Uint8Array[];
 
 interface Searchable<T = Uint8Array> {
+  readonly context?: Pick<CommandContext, "isPreempted">;
   /** `previous` is the argument before the member, if the members alternate with other arguments such as scores. */
   prefetch(member: T, previous?: T): void;
 }
@@ -132,7 +133,8 @@ export function forEachMember<Target extends Changeable>(
 }
 
 function prefetch<T>(collection: Searchable<T>, args: readonly T[], from: number, stride: 1 | 2): void {
-  for (let at = from; at < args.length; at += stride) {
+  // In a preempted read each lookup would only throw, which costs more than finding a member.
+  for (let at = from; at < args.length && collection.context?.isPreempted !== true; at += stride) {
     try {
       collection.prefetch(args[at] as T, stride === 2 ? args[at - 1] : undefined);
     } catch (error) {

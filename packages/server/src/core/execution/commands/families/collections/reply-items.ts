@@ -1,4 +1,4 @@
-import { objectCountOf, replyBytes, replyObjectsMax } from "../../machinery/replies/replies.ts";
+import { objectCountOf, REPLY_OVERHEAD_BYTES, replyBytes, replyObjectsMax } from "../../machinery/replies/replies.ts";
 import { replyTooLarge, tooManyElements } from "../../machinery/replies/reply-errors.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
 import type { CommandContext, Reply } from "../../types.ts";
@@ -19,15 +19,19 @@ export class ReplyItems {
   }
 
   add(item: Reply): void {
-    this.#bytes += replyBytes(item);
+    this.#push(item, replyBytes(item), objectCountOf(item));
+  }
+
+  #push(item: Reply, bytes: number, objects: number): void {
+    this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) throw new ReplyError(replyTooLarge(this.#bytesMax));
-    this.#objects += objectCountOf(item);
+    this.#objects += objects;
     if (this.#objects > this.#objectsMax) throw new ReplyError(tooManyElements(this.#objectsMax));
     this.items.push(item);
   }
 
   bulk(bytes: Uint8Array): void {
-    this.add({ type: "bulk", bytes });
+    this.#push({ type: "bulk", bytes }, REPLY_OVERHEAD_BYTES + bytes.length, 1);
   }
 
   /** The items, grouped into consecutive pairs. */

@@ -3,7 +3,7 @@
 import { LATITUDE_MAX, LONGITUDE_MAX, METERS_PER_UNIT, type Position } from "../../../../geo/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err } from "../../machinery/replies/errors.ts";
-import { array, bulkText } from "../../machinery/replies/replies.ts";
+import { array, bulkAscii } from "../../machinery/replies/replies.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
 import type { Reply } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
@@ -35,4 +35,4 @@ const coordinate = (value: number): Reply => ({ type: "double", value, decimals:
 export const positionReply = ({ longitude, latitude }: Position): Reply =>
   array([coordinate(longitude), coordinate(latitude)]);
 
-export const distanceReply = (distance: number): Reply => bulkText(distance.toFixed(4));
+export const distanceReply = (distance: number): Reply => bulkAscii(distance.toFixed(4));

@@ -125,7 +125,9 @@ function expireCommand(name: string, form: ExpireForm): Pick<ShardCommand, "chec
     ...alwaysInSteps((context, slot, args) => {
       const { conditions, fields } = expireOptions(args);
       const expiryMs = expiryTimeOf(name, form, arg(args, 1), context.nowMs, rulesAt(context.level));
-      return eachField(context, slot, arg(args, 0), fields, NO_FIELD, (hash, field) => {
+      const found = Hash.find(context, slot, arg(args, 0));
+      found?.expectChanges(fields.length);
+      return eachFieldOf(found, fields, NO_FIELD, (hash, field) => {
         if (!holds(conditions, hash.expiresAtMs, expiryMs)) return ZERO;
         return applyExpiry(hash, field, expiryMs) ? ONE : REMOVED;
       });
@@ -224,6 +226,7 @@ function* setWithExpiry(context: CommandContext, slot: Slot, args: Args): Steps<
     });
     if (matching < fields.length) return ZERO;
   }
+  hash.expectChanges(fields.length);
   yield* forEachInSteps(hash, fields, stepElementsOf(context), (field, at) => {
     if (options.form !== undefined && expiryMs <= context.expiryCutoffMs(slot)) {
       if (hash.hasField(field)) hash.remove(field);

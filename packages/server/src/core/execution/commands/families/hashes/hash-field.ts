@@ -64,7 +64,7 @@ export function expiryOfField(start: Uint8Array, mayHaveOrdinals: boolean): numb
  * A buffer that all short values reuse. That is safe, because the slow path copies a value at once, and the fast path
  * applies its edit before the next value is encoded.
  */
-const scratch = new Uint8Array(1024);
+const scratch = new Uint8Array(16 * 1024);
 const { buffer: scratchBuffer } = scratch;
 
 /** Encodes a field's header and value. The result is valid until the next call. */

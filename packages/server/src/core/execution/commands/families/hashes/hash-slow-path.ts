@@ -211,7 +211,7 @@ export class Hash extends Collection {
     if (newExpiryMs === 0) return;
     const key = expiryKey(newExpiryMs);
     this.#ttlTree().seek(key, field);
-    this.#ttlTree().insert(key, field, new Uint8Array(0));
+    this.#ttlTree().insert(key, field, EMPTY_BYTES);
   }
 
   /** Returns up to `fieldsMax` expired fields, the earliest first. */

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { Entries, Replica } from "../../../state-machine/testing/replica.ts";
 import { Rows, shown } from "../../testing/rows.ts";
 import type { Reply } from "../../types.ts";
 
@@ -33,6 +34,21 @@ test.each([
   const rows = holding(sparse(runs));
   for (const line of ["pfcount h", "pfadd h a", "pfmerge h", "pfmerge other h"]) expect(rows.ask(line)).toBe(CORRUPT);
   expect(rows.ask("mget h other")).toBe(`["${sparse(runs)}" (nil)]`);
+});
+
+test("a dense HyperLogLog has the same bytes whether it is edited in place, or copied in a transaction", () => {
+  const replica = new Replica(1 << 30);
+  const entries = new Entries().raise();
+  const cached = `HYLL\0\0\0\0\x07${"\0".repeat(7)}`.padEnd(12_304, "\0");
+  for (const key of ["edited", "copied"]) entries.addWords("set", key, cached);
+  for (let round = 0; round < 5; round += 1) {
+    const elements = Array.from({ length: 300 }, (_, at) => at + 200 * round).join(" ");
+    entries.add(`pfadd edited ${elements}`, `exec pfadd copied ${elements}`);
+    replica.apply(entries);
+    expect(replica.read("get edited")).toBe(replica.read("get copied"));
+    expect(Number(replica.read("pfcount edited")) / (300 + 200 * round)).toBeCloseTo(1, 1);
+  }
+  replica.expectRepliesToStay();
 });
 
 test("any dense registers have an estimate, and can be merged", () => {

@@ -1,13 +1,4 @@
-import {
-  bytesEqual,
-  EMPTY_BYTES,
-  inRanges,
-  type Rules,
-  repeat,
-  rulesAt,
-  type Slot,
-  type Steps,
-} from "../../../../base/index.ts";
+import { EMPTY_BYTES, inRanges, type Rules, repeat, rulesAt, type Slot, type Steps } from "../../../../base/index.ts";
 import { INT64_MIN, parseAnyInteger } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { emits } from "../../machinery/events/rules.ts";
@@ -99,8 +90,7 @@ function eachEqual(
   let examined = 0;
   return repeat(stepElementsOf(context), () => {
     if (!exists || examined >= examinedMax) return false;
-    const isEqual = tree.valueLength === element.length && bytesEqual(tree.value, element);
-    if (isEqual && !found(isBackwards ? tree.count - 1 - examined : examined)) return false;
+    if (tree.hasValue(element) && !found(isBackwards ? tree.count - 1 - examined : examined)) return false;
     exists = isBackwards ? tree.previous() : tree.next();
     examined += 1;
     return true;

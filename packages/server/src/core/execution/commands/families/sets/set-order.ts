@@ -11,7 +11,7 @@ import {
   parseShortInteger,
   SHORT_DIGITS_MAX,
 } from "../../machinery/arguments/integer-text.ts";
-import { bulkText } from "../../machinery/replies/replies.ts";
+import { bulkAscii } from "../../machinery/replies/replies.ts";
 import type { CommandContext, Reply } from "../../types.ts";
 
 /** Redis' default of `set-max-intset-entries`. */
@@ -69,5 +69,5 @@ export function inSetOrder(context: CommandContext, members: readonly Reply[]): 
     if (value === undefined) return members;
     values.push(value);
   }
-  return Array.from<number | bigint, Reply>(sorted(values), (value) => bulkText(String(value)));
+  return Array.from<number | bigint, Reply>(sorted(values), (value) => bulkAscii(String(value)));
 }

@@ -12,19 +12,31 @@ const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 const TEXT_BYTES_MAX = 512;
 export const SCORE_KEY_BYTES = 8;
 
-/** A double represents every integer with this many digits exactly. */
-const SHORT_DIGITS_MAX = 15;
+/** A double represents every power of ten up to this exponent exactly. */
+const SHORT_BYTES_MAX = 22;
+const MINUS = 0x2d;
+const DOT = 0x2e;
 
-/** Parses a short unsigned integer, which most scores are. Returns NaN for any other input. */
+/**
+ * Parses a decimal number whose digits form a safe integer, which most scores are. One division of two exact numbers
+ * is rounded correctly (Clinger's fast path). Returns NaN for any other input.
+ */
 function shortScore(bytes: Uint8Array): number {
-  if (bytes.length === 0 || bytes.length > SHORT_DIGITS_MAX) return Number.NaN;
-  let score = 0;
-  for (let at = 0; at < bytes.length; at += 1) {
+  const from = bytes[0] === MINUS ? 1 : 0;
+  if (bytes.length === from || bytes.length > SHORT_BYTES_MAX) return Number.NaN;
+  let digits = 0;
+  let divisor = 0;
+  for (let at = from; at < bytes.length; at += 1) {
     const digit = (bytes[at] as number) - 0x30;
-    if (digit < 0 || digit > 9) return Number.NaN;
-    score = score * 10 + digit;
+    if (digit >= 0 && digit <= 9) {
+      digits = digits * 10 + digit;
+      divisor *= 10;
+    } else if (bytes[at] === DOT && divisor === 0 && at > from) divisor = 1;
+    else return Number.NaN;
   }
-  return score;
+  if (digits > Number.MAX_SAFE_INTEGER) return Number.NaN;
+  const size = divisor === 0 ? digits : digits / divisor;
+  return from === 0 ? size : -size;
 }
 
 /** Parses a score. Returns NaN if the input is invalid. */

@@ -4,7 +4,7 @@ import { word } from "../../machinery/arguments/keywords.ts";
 import { ZADD } from "../../machinery/events/collection-rules.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import { err, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
-import { array, bulk, bulkText, doubleText, integer } from "../../machinery/replies/replies.ts";
+import { array, bulk, bulkAscii, doubleText, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
 import { alwaysInSteps, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
@@ -209,7 +209,7 @@ function* scan(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
     items.bulk(tree.name);
     if (options.isNamesOnly) return;
     // Redis does not use the double type here, not even in RESP3.
-    items.add(bulkText(doubleText(scoreOfKey(tree === byMember ? tree.value : tree.key), context.level)));
+    items.add(bulkAscii(doubleText(scoreOfKey(tree === byMember ? tree.value : tree.key), context.level)));
   };
   return set === undefined || byMember === undefined || isScannedAtOnce(set.collection, options)
     ? scanWhole(set?.collection, options, set?.tree, visit)

@@ -21,6 +21,8 @@ export interface WorkLimits {
    * Returns undefined if it needs more.
    */
   withinWork?<Result>(workMax: number, run: () => Result): Result | undefined;
+  /** True if a read has exceeded its lowered work limit, and will run again once admission control has admitted it. */
+  readonly isPreempted?: boolean;
   /** The maximum size of the reply, as measured by `replyBytes`. */
   readonly replyBytesMax: number;
 }

@@ -1,4 +1,11 @@
-import { type Level, REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX, rulesAt, utf8Bytes } from "../../../../base/index.ts";
+import {
+  type Level,
+  latin1Bytes,
+  REPLY_OBJECT_BYTES,
+  REPLY_OBJECTS_MAX,
+  rulesAt,
+  utf8Bytes,
+} from "../../../../base/index.ts";
 import { ONE, type Reply, ZERO } from "../../types.ts";
 import { bulkLength } from "./chunked-bulk.ts";
 import { Packed } from "./packed.ts";
@@ -6,6 +13,8 @@ import { Packed } from "./packed.ts";
 export const integer = (value: number): Reply => (value === 0 ? ZERO : value === 1 ? ONE : { type: "integer", value });
 export const bulk = (bytes: Uint8Array): Reply => ({ type: "bulk", bytes });
 export const bulkText = (text: string): Reply => ({ type: "bulk", bytes: utf8Bytes(text) });
+/** Works like `bulkText` for ASCII, and is several times as fast for the short text of a number. */
+export const bulkAscii = (text: string): Reply => ({ type: "bulk", bytes: latin1Bytes(text) });
 export const array = (items: readonly Reply[]): Reply => ({ type: "array", items });
 export const byProtocol = (resp2: Reply, resp3: Reply): Reply => ({ type: "byProtocol", items: [resp2, resp3] });
 export const mapOf = (entries: readonly (readonly [key: string, value: Reply])[]): Reply => ({
@@ -46,15 +55,14 @@ const longTextBytes = (text: string): number =>
 
 /** Estimates the size of a reply in memory. The result is an upper bound on its size in a message or a log entry. */
 export function replyBytes(reply: Reply): number {
+  if (reply.type === "bulk") return REPLY_OVERHEAD_BYTES + bulkLength(reply);
   if (reply instanceof Packed) return REPLY_OVERHEAD_BYTES + reply.decodedBytes;
   switch (reply.type) {
-    case "bulk":
-      return REPLY_OVERHEAD_BYTES + bulkLength(reply);
     case "array":
     case "set":
     case "push":
     case "byProtocol":
-      return reply.items.reduce((bytes, item) => bytes + replyBytes(item), REPLY_OVERHEAD_BYTES);
+      return bytesOfItems(reply.items);
     case "map":
     case "pairs":
     case "mapOrPairs":
@@ -63,7 +71,7 @@ export function replyBytes(reply: Reply): number {
         REPLY_OVERHEAD_BYTES,
       );
     case "consecutiveReplies":
-      return reply.replies.reduce((bytes, one) => bytes + replyBytes(one), REPLY_OVERHEAD_BYTES);
+      return bytesOfItems(reply.replies);
     case "simple":
       return REPLY_OVERHEAD_BYTES + longTextBytes(reply.text);
     case "error":
@@ -74,6 +82,15 @@ export function replyBytes(reply: Reply): number {
     default:
       return REPLY_OVERHEAD_BYTES;
   }
+}
+
+function bytesOfItems(items: readonly Reply[]): number {
+  let bytes = REPLY_OVERHEAD_BYTES;
+  for (let at = 0; at < items.length; at += 1) {
+    const item = items[at] as Reply;
+    bytes += item.type === "bulk" ? REPLY_OVERHEAD_BYTES + bulkLength(item) : replyBytes(item);
+  }
+  return bytes;
 }
 
 /**

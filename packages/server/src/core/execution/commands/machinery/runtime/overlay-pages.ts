@@ -21,6 +21,7 @@ interface ChangedValue {
 
 /** Buffers the page writes of a transaction or a script until it commits. */
 export class OverlayPages implements CollectionPages {
+  readonly keepsPages = true;
   readonly #base: Pick<CommandContext, "pages" | "chargeBuffered">;
   /** True if a collection is identified by its slot and its value id. Below format level 3, only the id counts. */
   readonly #isBySlot: boolean;

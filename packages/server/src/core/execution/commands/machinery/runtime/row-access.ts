@@ -139,6 +139,8 @@ export interface RowEdit {
  * the head row, holds the value id.
  */
 export interface CollectionPages {
+  /** See `PageStore.keepsPages`. */
+  readonly keepsPages?: boolean;
   /** See `PageStore.meter`. */
   readonly meter?: PageStore["meter"];
   /** The sizes above which values are split into pages at the command's format level. */

@@ -68,7 +68,8 @@ export function visitMerged(trees: readonly Cursor[], stepElements: number, visi
   const indexes: number[] = [];
   return repeat(stepElements, () => {
     if (heap.length === 0) return false;
-    indexes.length = 0;
+    // Setting the length would free the array's memory.
+    while (indexes.length > 0) indexes.pop();
     const first = pop();
     indexes.push(first);
     while (heap.length > 0 && (trees[heap[0] as number] as Cursor).compareWith(trees[first] as Cursor) === 0)
