@@ -11,7 +11,7 @@ import {
   parse,
   TestCluster,
 } from "../../packages/server/src/core/replication/coordinator/testing/cluster.ts";
-import { KeyScanner } from "../../packages/server/src/core/storage/store/key-scanner.ts";
+import { KeyScanner } from "../../packages/server/src/core/storage/store/scans/key-scanner.ts";
 
 /** Deletes all matches in one call, like the group flush of WordPress' Redis Object Cache. */
 const FLUSH_GROUP = `local cursor, deleted = 0, 0

@@ -73,7 +73,8 @@ class Renames extends Scenario {
       const numbers = reply.items.map((key) => key.type === "bulk" && latin1(key.bytes).split(":")[1]);
       return `${numbers.length} ${new Set(numbers).size}`;
     };
-    return new Set(this.replies(["keys", "key:*"], count, meanwhile).map(summaryOf));
+    // A pattern with a literal prefix would need more keys for several steps.
+    return new Set(this.replies(["keys", "[k]ey:*"], count, meanwhile).map(summaryOf));
   }
 
   count(count: number): Set<unknown> {

@@ -1,4 +1,4 @@
-import { assert, ByteWriter, latin1, latin1Bytes } from "sherd/core/base";
+import { assert, ByteWriter, crc32, latin1, latin1Bytes } from "sherd/core/base";
 import type {
   Engine,
   EngineBatch,
@@ -414,6 +414,7 @@ interface Bounds {
   readonly rowsMax: number;
   readonly bytesMax: number;
   readonly values: boolean;
+  readonly heads?: boolean;
 }
 
 const copyBounds = (options: RangeOptions): Bounds => ({
@@ -434,10 +435,19 @@ function readRange(sorted: readonly string[], rows: Rows, tables: MemoryTables, 
     if (found.length >= bounds.rowsMax || bytes >= bounds.bytesMax) {
       return { rows: found, complete: false, corruption };
     }
-    found.push([latin1Bytes(name), bounds.values ? value.slice() : new Uint8Array(0)]);
+    const length = bounds.heads === true ? headBytesOf(name, value) : value.length;
+    found.push([latin1Bytes(name), value.slice(0, bounds.values ? length : 0)]);
     bytes += name.length + (bounds.values ? value.length : 0);
   }
   return { rows: found, complete: true, corruption };
+}
+
+function headBytesOf(name: string, value: Uint8Array): number {
+  const row = new PackedRowCursor(new Uint8Array(name.length + value.length));
+  row.bytes.set(latin1Bytes(name));
+  row.bytes.set(value, name.length);
+  [row.keyAt, row.valueAt, row.end] = [PREFIX_BYTES, name.length, row.bytes.length];
+  return row.headBytes({ checksum: crc32 });
 }
 
 function lowerBound(sorted: readonly string[], key: string): number {

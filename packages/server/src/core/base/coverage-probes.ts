@@ -195,6 +195,8 @@ export const COVERAGE_PROBES = [
   "store: key index gives up an entry",
   "store: key index scan finished",
   "store: key index scan on demand",
+  "store: key scan from memory",
+  "store: key scan has read ahead",
   "store: key scan queued",
   "store: range read yields without rows",
   "store: keyspace replaced by a snapshot",

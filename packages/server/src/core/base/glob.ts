@@ -56,6 +56,16 @@ export class Glob {
     this.#matchesEmpty = pattern === "" || pattern === "*";
   }
 
+  /** The text with which every match begins. */
+  get literalPrefix(): string {
+    let text = "";
+    for (const token of this.#prefix) {
+      if (typeof token !== "number" || token === ANY) break;
+      text += String.fromCharCode(token);
+    }
+    return text;
+  }
+
   /** Whether the pattern is known to match every text that starts with the prefix. */
   coversPrefix(prefix: string): boolean {
     return this.#suffix?.length === 0 && this.matches(prefix);

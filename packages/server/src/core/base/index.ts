@@ -89,7 +89,7 @@ export {
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export { inRanges, repeat, runToEnd, type Steps, sortedInSteps } from "./steps.ts";
 export * from "./string-limits.ts";
-export { keyOfMapKey, latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
+export { keyOfMapKey, latin1, latin1Bytes, latin1Part, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
 export { TokenBucket } from "./token-bucket.ts";
 export { GIB, KIB, MIB } from "./units.ts";
 export * from "./work-limits.ts";

@@ -112,7 +112,7 @@ export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX;
 export const PUBLISHED_BYTES_MAX: number = 8 * MIB;
 
 // --- Key scans
-/** The maximum number of keys in one step of a scan. Reading and converting their rows takes the leader about 4 ms. */
+/** The maximum number of keys in one step of a scan. */
 export const SCAN_STEP_KEYS_MAX = 1_000;
 /** The maximum size of the rows that one step of a scan reads, if the step needs their values. */
 export const SCAN_STEP_BYTES: number = 1 * MIB;

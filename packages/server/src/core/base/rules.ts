@@ -244,6 +244,8 @@ const FIRST_LEVELS = {
   hasKeyViews: 10,
   /** On the cluster port, KEYS and DBSIZE of a shard stay with one node, its lister, when its leader moves. */
   keepsListers: 10,
+  /** A step of SCAN can name a type, so that the shard filters its keys, and no further request is needed. */
+  scansByType: 10,
   // Level 10: the RESP port as a single server
   /** The cluster map stores the parameters of CONFIG SET, and nodes run CONFIG RESETSTAT for each other. */
   sharesNodeParameters: 10,

@@ -20,6 +20,17 @@ export function latin1(bytes: Uint8Array): string {
   return text;
 }
 
+/** Arrays of character codes by their length, for `latin1Part`. */
+const CODES = Array.from({ length: 65 }, (_, length) => Array.from({ length }, () => 0));
+
+/** Like `latin1` for `bytes[from, to)`. For short text it creates no view, which would cost more than the text. */
+export function latin1Part(bytes: Uint8Array, from: number, to: number): string {
+  if (to - from >= CODES.length) return latin1(bytes.subarray(from, to));
+  const codes = CODES[to - from] as number[];
+  for (let i = 0; i < codes.length; i += 1) codes[i] = bytes[from + i] as number;
+  return String.fromCharCode.apply(null, codes);
+}
+
 export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i += 1) bytes[i] = text.charCodeAt(i);

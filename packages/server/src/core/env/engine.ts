@@ -110,6 +110,11 @@ export interface RangeOptions extends KeyBounds {
   /** If false, only keys are read and every value is empty. */
   readonly values: boolean;
   /**
+   * With `values`, on the rows of keys: verifies each row's checksum, and returns only the start of its value, which has
+   * the kind and the expiry (`PackedRowCursor.headBytes`). A corrupt row has an empty value.
+   */
+  readonly heads?: boolean;
+  /**
    * Ends the read after this many steps, even if it has found only tombstones. The caller must then handle
    * `yieldedAfter`. Without this option, tombstones affect only how long a read takes.
    */
@@ -157,7 +162,7 @@ export interface Ingestion {
   discard(): void;
 }
 
-export type PackedStepOptions = Omit<RangeOptions, "values" | "stepsMax">;
+export type PackedStepOptions = Omit<RangeOptions, "values" | "heads" | "stepsMax">;
 
 export interface PackedStep extends PackedRows, Pick<RangeResult, "corruption"> {
   /** The whole key after which the range continues, or undefined at its end. */

@@ -142,7 +142,7 @@ export class LevelEngine implements Engine {
   }
 
   #rangeStep(
-    { from, to, rowsMax, bytesMax, values }: RangeOptions,
+    { from, to, rowsMax, bytesMax, values, heads = false }: RangeOptions,
     snapshot: number,
     done: (bytes: Uint8Array) => void,
   ): void {
@@ -153,6 +153,7 @@ export class LevelEngine implements Engine {
       rowsMax: Math.min(rowsMax, UINT32_MAX),
       bytesMax: Math.min(bytesMax, UINT32_MAX),
       values,
+      heads,
       snapshot,
     } as const;
     this.#request(request, (reply) => done((reply as Extract<Reply, { kind: "read" }>).bytes));

@@ -13,6 +13,7 @@ export type Request = { readonly id: number } & (
       readonly rowsMax: number;
       readonly bytesMax: number;
       readonly values: boolean;
+      readonly heads?: boolean;
       /** 0 reads the current state. */
       readonly snapshot: number;
     }

@@ -1,4 +1,5 @@
 /** Converts `PackedRows` from and to the module's formats. Both directions move bytes within one buffer. */
+import { crc32 } from "node:zlib";
 import type { PackedRows } from "../../core/env/index.ts";
 import { PACKED_HEADER_BYTES, PackedRowCursor, PREFIX_BYTES } from "../../core/storage/store/index.ts";
 import { PUT, putVarint } from "./batch.ts";
@@ -32,6 +33,30 @@ export function packRange(bytes: Uint8Array, count: number): PackedRange {
     to += PACKED_HEADER_BYTES + keyBytes - PREFIX_BYTES + valueBytes;
   }
   return { bytes: bytes.subarray(0, to), count, lastKey, rest: bytes.subarray(from) };
+}
+
+const CHECKSUMS = { checksum: (bytes: Uint8Array, seed = 0): number => crc32(bytes, seed) };
+/** The reply of a range read begins with the number of rows, and two other fields. */
+const RANGE_HEADER_BYTES = 12;
+
+/** Implements `RangeOptions.heads` on the reply of a range read, which it overwrites. */
+export function cutToHeads(reply: Uint8Array): Uint8Array {
+  const view = new DataView(reply.buffer, reply.byteOffset, reply.byteLength);
+  const row = new PackedRowCursor(reply);
+  let from = RANGE_HEADER_BYTES;
+  let to = from;
+  for (let left = view.getUint32(0, true); left > 0; left -= 1) {
+    row.keyAt = from + RANGE_ROW_HEADER_BYTES + PREFIX_BYTES;
+    row.valueAt = from + RANGE_ROW_HEADER_BYTES + view.getUint32(from, true);
+    row.end = row.valueAt + view.getUint32(from + 4, true);
+    const headBytes = row.headBytes(CHECKSUMS);
+    view.setUint32(from + 4, headBytes, true);
+    reply.copyWithin(to, from, row.valueAt + headBytes);
+    to += row.valueAt + headBytes - from;
+    from = row.end;
+  }
+  reply.copyWithin(to, from);
+  return reply.slice(0, to + reply.length - from);
 }
 
 /** Returns the rows as records of a write batch, under the given key prefix. */

@@ -4,6 +4,7 @@ import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import { FullCompaction } from "./full-compaction.ts";
 import type { Reply, Request } from "./messages.ts";
+import { cutToHeads } from "./packing.ts";
 import { type ReclaimEffort, reclaimEffortMaxFor, reclaimEffortsAt, sweepStepsAfter } from "./reclaim-policy.ts";
 import { WritePacer } from "./write-pacer.ts";
 
@@ -284,7 +285,8 @@ export class Service {
       }
       case "range": {
         const snapshot = this.#snapshots.get(request.snapshot) ?? 0;
-        return this.#reply({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });
+        const rows = database.range(request.from, request.to, request, snapshot);
+        return this.#reply({ kind: "read", id, bytes: request.heads === true ? cutToHeads(rows) : rows });
       }
       case "rangeSizes":
         return this.#reply({ kind: "read", id, bytes: database.rangeSizes(request.count, request.keys) });

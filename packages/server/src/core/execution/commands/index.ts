@@ -270,4 +270,4 @@ export {
 } from "./table.ts";
 export * from "./types.ts";
 export * as stored from "./value-types/stored-values.ts";
-export { storedTypeOf, valueTypeNamed, valueTypeOfKind } from "./value-types/table.ts";
+export { STORED_TYPES, storedTypeOf, valueTypeNamed, valueTypeOfKind } from "./value-types/table.ts";

@@ -8,6 +8,8 @@ import {
   ByteReader,
   ByteWriter,
   DATABASES,
+  latin1,
+  latin1Bytes,
   REQUEST_LIMITS,
   SCAN_STEP_KEYS_MAX,
   SLOT_COUNT,
@@ -24,6 +26,7 @@ import {
   integer,
   NO_KEYS,
   type Reply,
+  STORED_TYPES,
   slotFor,
 } from "../commands/index.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
@@ -133,6 +136,9 @@ export function decodeDatabaseCounts(reply: Reply): DatabaseCounts[] | undefined
 /** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
 export const CURSOR_IDS_END: number = 2 ** 39;
 
+type ValueType = keyof typeof STORED_TYPES;
+const VALUE_TYPES = Object.keys(STORED_TYPES) as ValueType[];
+
 export interface KeyScanRequest {
   /**
    * The id of the cursor, given out by the replica, at which to continue within the first slot. 0 starts at the slot's
@@ -145,6 +151,8 @@ export interface KeyScanRequest {
   readonly keysMax: number;
   /** A glob pattern that the returned keys must match, if any. */
   readonly pattern: Uint8Array | undefined;
+  /** The type that they must have, if any. It needs the rule `scansByType`. */
+  readonly type?: ValueType | undefined;
 }
 
 export interface KeyScanReply {
@@ -156,22 +164,26 @@ export interface KeyScanReply {
 }
 
 const TWO_32 = 2 ** 32;
-/** The request has a u48 cursor id, the u16 last slot and a u32 count. */
+/** The request has a u48 cursor id, the u16 last slot and a u32 count. The name of a type may follow. */
 const REQUEST_BYTES = 12;
 
-export function encodeKeyScanRequest({ cursorId, toSlot, keysMax, pattern }: KeyScanRequest): Uint8Array[] {
+export function encodeKeyScanRequest({ cursorId, toSlot, keysMax, pattern, type }: KeyScanRequest): Uint8Array[] {
   const out = new ByteWriter(REQUEST_BYTES);
   out.u32(cursorId % TWO_32);
   out.u16(Math.floor(cursorId / TWO_32));
   out.u16(toSlot);
   out.u32(keysMax);
+  if (type !== undefined) out.bytes(latin1Bytes(type));
   return pattern === undefined ? [out.copy()] : [out.copy(), pattern];
 }
 
 /** Returns undefined for malformed arguments. */
 export function decodeKeyScanRequest(args: readonly Uint8Array[]): KeyScanRequest | undefined {
   const [fields, pattern] = args;
-  if (fields?.length !== REQUEST_BYTES || args.length > 2) return undefined;
+  if (fields === undefined || fields.length < REQUEST_BYTES || args.length > 2) return undefined;
+  const name = fields.length > REQUEST_BYTES ? fields.subarray(REQUEST_BYTES) : undefined;
+  const type = name && VALUE_TYPES.find((one) => one.length === name.length && one === latin1(name));
+  if (name !== undefined && type === undefined) return undefined;
   if (pattern !== undefined && pattern.length > REQUEST_LIMITS.patternBytesMax) return undefined;
   const input = new ByteReader(fields);
   const cursorId = input.u32() + input.u16() * TWO_32;
@@ -179,7 +191,7 @@ export function decodeKeyScanRequest(args: readonly Uint8Array[]): KeyScanReques
   const keysMax = input.u32();
   if (cursorId >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > SCAN_STEP_KEYS_MAX)
     return undefined;
-  return { cursorId, toSlot, keysMax, pattern };
+  return { cursorId, toSlot, keysMax, pattern, type };
 }
 
 /** Whether the arguments are valid for the read. */

@@ -13,6 +13,7 @@ const NO_KEYS: KeyspaceView = {
   hashesWithTtls: 0,
   suspended: NO_DATABASES,
   keysInSlot: () => 0,
+  storedKeysBySlot: () => undefined,
   database: () => ({ keys: 0, expiring: 0, number: 0 }),
   slotOfKey() {
     throw new InvariantViolation("a state without keys is not asked for one");

@@ -87,6 +87,8 @@ export interface KeyspaceView {
   /** The databases in which expiry is suspended. A shard without slots may have an outdated set. */
   readonly suspended: DatabaseSet;
   keysInSlot(slot: Slot): number;
+  /** The stored keys of a database by slot, even of slots that the shard does not own. The array stays up to date. */
+  storedKeysBySlot(database: number): Uint32Array | undefined;
   database(number: number): DatabaseKeys;
   /** The hash slot of the key with this rank in slot order. The rank must be below the database's `keys`. */
   slotOfKey(rank: number, database: number): Slot;

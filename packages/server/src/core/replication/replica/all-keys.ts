@@ -22,10 +22,7 @@ import {
 } from "../../storage/store/index.ts";
 
 const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
-/**
- * These scan steps are larger than those of SCAN, because each step visits all unflushed rows while the shard's writes
- * wait.
- */
+/** These scan steps are larger than those of SCAN, because the shard's writes wait. */
 const STEP_KEYS = 10_000;
 
 /** Expiry times are read together with the values, so a step that needs them may read this much. */

@@ -108,6 +108,13 @@ test("an expensive pattern ends the scan step early, and the next step continues
   expect(page.next?.cursorId).toBeGreaterThan(0);
 });
 
+test("steps end early among long keys, and miss none", () => {
+  const keys = numbered(400, (n) => `${n}${"a".repeat(3_000)}`);
+  const { replica } = filled(...keys);
+  expect(replica.page(0, { keysMax: 1_000 }).examined).toBeLessThan(200);
+  expect(replica.keys().toSorted()).toEqual(keys.toSorted());
+});
+
 test("keys that expired by log time are omitted; if only by the clock, the read waits for log time", () => {
   const { log, replica } = filled("stays", "ends");
   log.add("pexpire ends 500");
@@ -124,6 +131,18 @@ test("keys that expired by log time are omitted; if only by the clock, the read 
   log.add("set stays w");
   replica.apply(log);
   expect(replica.page(0).texts).toEqual(["stays"]);
+});
+
+test("a step with a type returns the keys of that type, from memory and from the engine", () => {
+  const { log, replica } = filled("a", "b");
+  log.add("hset h f v", "rpush l v", "setrange paged 1000000 v", "del b", "sadd b v");
+  replica.apply(log);
+  const types = ["string", "hash", "set", "zset"] as const;
+  const byType = (one: ShardReplica): string[][] => types.map((type) => one.page(0, { type }).texts.toSorted());
+  const expected = [["a", "paged"], ["h"], ["b"], []];
+  expect(byType(replica)).toEqual(expected);
+  replica.world.elapse(2 * FLUSH_AGE_MS);
+  expect(byType(replica.crash())).toEqual(expected);
 });
 
 test("key counts match the state, and a random key exists", () => {

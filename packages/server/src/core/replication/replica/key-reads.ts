@@ -26,6 +26,8 @@ import {
   OK,
   type Reply,
   SLOT_NOT_SERVED,
+  STORED_TYPES,
+  storedTypeOf,
 } from "../../execution/commands/index.ts";
 import {
   decodeKeyScanRequest,
@@ -57,7 +59,7 @@ import {
   VIEW_REPLY_CODEC,
   VIEW_REQUEST_CODEC,
 } from "../../execution/state-machine/index.ts";
-import type { Database, KeyCursor, Keyspace, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
+import type { Database, KeyCursor, Keyspace, RowKind, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
 import { BlockedClients } from "./blocked-clients.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { ShardKeyViews } from "./key-views.ts";
@@ -238,19 +240,27 @@ export class KeyReads {
     const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, cursorId: 0 } : undefined;
     if (stored === undefined) return done(encodeKeyScanReply({ keys: [], examined: 0, next: rest }), false);
     const slotsVersion = this.#slotsVersion;
-    // A small slot is returned whole, so the step must have room for all its keys.
-    const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
-    const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database), meter: this.#node.meter };
-    this.#node.store.scanKeys(stored, { ...range, passesTombstones: isOneSlot }, (scanned) => {
+    const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
+    const range = {
+      after,
+      toSlot,
+      keysMax: request.keysMax,
+      withExpiries: request.type !== undefined || this.#hasExpiries(database),
+      passesTombstones: isOneSlot,
+      keyCounts: this.#replica.stateMachine.keyspace.storedKeysBySlot(database),
+      wantedPrefix: glob?.literalPrefix,
+      meter: this.#node.meter,
+    };
+    this.#node.store.scanKeys(stored, range, (scanned) => {
       // The step is repeated if a snapshot was installed meanwhile, or if slots have moved, because their rows may be
-      // gone.
-      if (scanned === undefined || slotsVersion !== this.#slotsVersion)
+      // gone. The same holds if the step has waited, and SWAPDB has run.
+      if (scanned === undefined || slotsVersion !== this.#slotsVersion || stored !== this.#databaseOf(database))
         return this.#scanStep(database, slot, args, now, done);
       if (!isOneSlot && this.#splitsSmallSlot(database, after, scanned))
         return this.#scanStep(database, slot, args, now, done, true);
       let result: ScanResult;
       try {
-        result = this.#selectKeys(database, scanned, after, request, now);
+        result = this.#selectKeys(database, scanned, after, request, glob, now);
       } catch (error) {
         return done(this.#node.exceptions.contain(error, "read", "scan", this.#replica.keyspace.group), false);
       }
@@ -290,38 +300,42 @@ export class KeyReads {
   }
 
   /**
-   * Selects the scanned keys that match the pattern and have not expired. The reply ends between two slots if possible.
+   * Selects the scanned keys that match the pattern and the type, and have not expired. The reply ends between two slots if possible.
    */
   #selectKeys(
     database: number,
     scanned: ScannedKeys,
     after: KeyCursor,
     request: KeyScanRequest,
+    glob: Glob | undefined,
     { logTimeMs, clockMs, lockingBatch }: Now,
   ): ScanResult {
-    const { upTo, complete } = scanned;
+    const { upTo, complete, skipped = 0 } = scanned;
     // If the scanned keys end within a small slot, that whole slot is left for the next step.
-    const defersLastSlot = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
+    const defersLastSlot =
+      !complete && upTo.key !== undefined && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
     const keys = defersLastSlot ? scanned.keys.filter(({ slot }) => slot !== upTo.slot) : scanned.keys;
     const end = defersLastSlot ? { slot: upTo.slot, key: undefined } : upTo;
-    const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
+    const type = request.type && STORED_TYPES[request.type];
     const selected: Uint8Array[] = [];
     let selectedBytes = 0;
     let awaitsLogTime = false;
     let isBlockedByLock = false;
-    for (const [at, { slot, key, expiresAtMs }] of keys.entries()) {
+    for (let at = 0; at < keys.length; at += 1) {
+      const { slot, key, expiresAtMs, kind } = keys[at] as ScannedKey;
       const isAtLimit = selectedBytes >= REPLY_KEYS_BYTES_MAX || (glob !== undefined && glob.steps >= MATCH_STEPS_MAX);
       const next = at >= request.keysMax || isAtLimit ? this.#endBefore(database, keys, at, isAtLimit) : undefined;
       if (next !== undefined) return { keys: selected, examined: at, next, awaitsLogTime, isBlockedByLock };
       this.#node.meter.add(handlingWorkOf(key.length));
-      if (glob?.matches(key) === false) continue;
+      if ((type !== undefined && storedTypeOf(kind as RowKind) !== type) || glob?.matches(key) === false) continue;
       selectedBytes += key.length;
       if (expiresAtMs === 0 || expiresAtMs > clockMs) selected.push(latin1Bytes(key));
       else if (expiresAtMs > logTimeMs) awaitsLogTime = true;
       else if (lockingBatch?.isLocked({ slot: withDatabaseNumber(database, slot), key: latin1Bytes(key) }) === true)
         isBlockedByLock = true;
     }
-    return { keys: selected, examined: keys.length, next: complete ? undefined : end, awaitsLogTime, isBlockedByLock };
+    const examined = keys.length + skipped;
+    return { keys: selected, examined, next: complete ? undefined : end, awaitsLogTime, isBlockedByLock };
   }
 
   /**
@@ -364,7 +378,9 @@ export class KeyReads {
     const stored = this.#databaseOf(database);
     if (stored === undefined) return done(undefined);
     const withExpiries = this.#hasExpiries(database);
-    const range = { after, toSlot: after.slot, keysMax: SCAN_STEP_KEYS_MAX, withExpiries, meter: this.#node.meter };
+    const keyCounts = this.#replica.stateMachine.keyspace.storedKeysBySlot(database);
+    const { meter } = this.#node;
+    const range = { after, toSlot: after.slot, keysMax: SCAN_STEP_KEYS_MAX, withExpiries, keyCounts, meter };
     this.#node.store.scanKeys(stored, range, (scanned) => {
       if (scanned === undefined) return this.#skipKeys(database, after, toSkip, clockMs, done);
       const { keys, complete, upTo } = scanned;

@@ -23,6 +23,9 @@ import type { KeyCursor, Keyspace, KeyView, ScannedKeys } from "../../storage/st
 import { MATCH_STEPS_MAX } from "./limits.ts";
 import type { NodeServices } from "./types.ts";
 
+/** A step examines more keys if the pattern has a literal prefix, because the store skips the others cheaply. */
+const PREFIXED_STEP_KEYS_MAX = 4 * SCAN_STEP_KEYS_MAX;
+
 const LOST: ViewReply = { ...EMPTY_VIEW_REPLY, status: "lost" };
 const BUSY: ViewReply = { ...EMPTY_VIEW_REPLY, status: "busy" };
 
@@ -38,6 +41,7 @@ interface View {
   /** The wanted slots that the shard owned, in ascending order. */
   readonly slots: readonly SlotRange[];
   readonly pattern: string;
+  readonly keyCounts: Uint32Array | undefined;
   readonly physicalDatabase: number;
   readonly hasExpiries: boolean;
   /** The view shows the keys that had not expired at this log time. */
@@ -114,6 +118,7 @@ export class ShardKeyViews {
       keys,
       slots,
       pattern: latin1(request.pattern),
+      keyCounts: stateMachine.keyspace.storedKeysBySlot(request.database),
       physicalDatabase: number,
       hasExpiries: expiring > 0,
       logTimeMs,
@@ -137,10 +142,15 @@ export class ShardKeyViews {
     const toSlot = view.slots[at]?.to as Slot | undefined;
     if (toSlot === undefined) return done(LOST);
     const { meter, exceptions } = this.#node;
-    view.keys.scan({ after, toSlot, keysMax: SCAN_STEP_KEYS_MAX, withExpiries: view.hasExpiries, meter }, (scanned) => {
+    const glob = new Glob(view.pattern);
+    const wantedPrefix = glob.literalPrefix;
+    const keysMax = wantedPrefix === "" ? SCAN_STEP_KEYS_MAX : PREFIXED_STEP_KEYS_MAX;
+    const range = { after, toSlot, keysMax, withExpiries: view.hasExpiries, meter };
+    view.keys.scan({ ...range, keyCounts: view.keyCounts, wantedPrefix }, (scanned) => {
       let [page, awaitsLogTime] = [LOST, false];
       try {
-        if (scanned !== undefined) [page, awaitsLogTime] = this.#select(view, scanned, view.slots[at + 1], clockMs);
+        if (scanned !== undefined)
+          [page, awaitsLogTime] = this.#select(view, glob, scanned, view.slots[at + 1], clockMs);
       } catch (error) {
         this.#close(view);
         return done(exceptions.contain(error, "read", "keys", this.#replica.keyspace.group));
@@ -151,8 +161,13 @@ export class ShardKeyViews {
   }
 
   /** Selects the keys that match and have not expired. The flag says that one of them has expired by `clockMs`. */
-  #select(view: View, scanned: ScannedKeys, nextRange: SlotRange | undefined, clockMs: number): [ViewReply, boolean] {
-    const glob = new Glob(view.pattern);
+  #select(
+    view: View,
+    glob: Glob,
+    scanned: ScannedKeys,
+    nextRange: SlotRange | undefined,
+    clockMs: number,
+  ): [ViewReply, boolean] {
     const keys: Uint8Array[] = [];
     let next = scanned.complete ? startOf(nextRange) : scanned.upTo;
     let [bytes, awaitsLogTime] = [0, false];

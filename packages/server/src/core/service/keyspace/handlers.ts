@@ -152,8 +152,14 @@ const drawKey = (
 function randomKey(client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes, step: ScanStep): AsyncReply {
   const asyncReply = new AsyncReply();
   planListing(client, node, { range: ALL_SLOTS, extra: () => node.listingScope.slots() }, (listing) => {
-    if ("type" in listing) asyncReply.complete(listing);
-    else drawKey(listing, node, asyncReply, randomBytes, step);
+    if ("type" in listing) return asyncReply.complete(listing);
+    const [first] = listing.ranges;
+    const draw = (): void => drawKey(listing, node, asyncReply, randomBytes, step);
+    if (first === undefined || listing.ranges.some(({ group }) => group !== first.group)) return draw();
+    // A single shard needs no weight, so its keys are counted only if it finds none.
+    sendToShard(listing.reader, node, RANDOM_KEY, first.from, [], (reply) =>
+      reply.type === "nil" ? draw() : asyncReply.complete(reply),
+    );
   });
   return asyncReply;
 }

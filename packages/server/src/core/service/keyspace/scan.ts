@@ -17,6 +17,7 @@ import {
   parseInt64,
   type Reply,
   SYNTAX_ERROR,
+  valueTypeNamed,
   word,
 } from "../../execution/commands/index.ts";
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
@@ -103,6 +104,7 @@ export function scanFrom(
     ? { redirect: false, allowStale: caller.allowStale, database: caller.database ?? 0 }
     : caller;
   const until = uptimeMs() + SCAN_MS;
+  const type = kind !== undefined && node.requestLimits.rules.scansByType ? valueTypeNamed(kind) : undefined;
   const keys: Uint8Array[] = [];
   let examined = 0;
   let bytes = 0;
@@ -124,12 +126,12 @@ export function scanFrom(
   };
   const scanNext = (listing: Listing, from: KeyPosition): void => {
     const keysMax = Math.min(count - examined, SCAN_STEP_KEYS_MAX);
-    const asked = scanShard(listing.reader, node, listing.ranges, { from, keysMax, pattern }, (result) => {
+    const asked = scanShard(listing.reader, node, listing.ranges, { from, keysMax, pattern, type }, (result) => {
       if (isAbandoned) return;
       if ("type" in result) return asyncReply.complete(result);
       reads += 1;
       examined += result.examined;
-      if (kind === undefined) return addKeys(listing, result.keys, result.next);
+      if (kind === undefined || type !== undefined) return addKeys(listing, result.keys, result.next);
       keysOfType(listing.reader, node, result.keys, kind, (found) => {
         if (isAbandoned) return;
         if ("type" in found) asyncReply.complete(found);

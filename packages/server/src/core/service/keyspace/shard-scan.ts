@@ -1,7 +1,12 @@
 import { keySlot } from "@sherd/client/protocol";
 import { compareBytes, type RequestLimits, type Slot } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
-import { decodeKeyScanReply, encodeKeyScanRequest, KEY_SCAN } from "../../execution/state-machine/index.ts";
+import {
+  decodeKeyScanReply,
+  encodeKeyScanRequest,
+  KEY_SCAN,
+  type KeyScanRequest,
+} from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type KeyspaceClient, type ShardSlots, sendToShard } from "./shards.ts";
 
@@ -17,6 +22,7 @@ export interface KeyQuery {
   readonly from: KeyPosition;
   readonly keysMax: number;
   readonly pattern: Uint8Array | undefined;
+  readonly type?: KeyScanRequest["type"];
 }
 
 export interface ScanResult {
@@ -46,7 +52,7 @@ export function scanShard(
   client: KeyspaceClient,
   node: NodeApi,
   ranges: readonly ShardSlots[],
-  { from, keysMax, pattern }: KeyQuery,
+  { from, ...query }: KeyQuery,
   done: (result: ScanResult | ErrorReply) => void,
 ): boolean {
   const at = ranges.findIndex(({ to }) => to >= from.slot);
@@ -54,7 +60,7 @@ export function scanShard(
   if (range === undefined) return false;
   const isInRange = from.slot >= range.from;
   const slot = isInRange ? from.slot : range.from;
-  const args = encodeKeyScanRequest({ cursorId: isInRange ? from.cursorId : 0, toSlot: range.to, keysMax, pattern });
+  const args = encodeKeyScanRequest({ cursorId: isInRange ? from.cursorId : 0, toSlot: range.to, ...query });
   sendToShard(client, node, KEY_SCAN, slot, args, (reply) => {
     if (reply.type === "error") return done(reply);
     const result = decodeKeyScanReply(reply);

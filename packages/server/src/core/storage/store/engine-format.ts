@@ -245,6 +245,18 @@ export function decodeRow(value: Uint8Array): Row | undefined {
   return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, end));
 }
 
+/** The length of the *head* of the value `bytes[at, end)`, which has its kind and expiry. It is 0 if the value is too short. */
+export function headBytesAt(bytes: Uint8Array, at: number, end: number): number {
+  const length = ((bytes[at + 1] as number) & FLAG_EXPIRES) === 0 ? ROW_HEADER_BYTES : ROW_HEADER_BYTES + 8;
+  return at + length + CRC_BYTES <= end ? length : 0;
+}
+
+/** Returns undefined for the empty head of a corrupt row. The first byte of any other head is the kind. */
+export function expiryOfHead(head: Uint8Array): number | undefined {
+  if (head.length === 0) return undefined;
+  return head.length === ROW_HEADER_BYTES ? 0 : u64At(head, ROW_HEADER_BYTES);
+}
+
 /** Like `decodeRow`, for the metadata of many rows. Each `read` overwrites this object instead of allocating one. */
 export class StoredMetadata implements RowMetadata {
   kind: RowKind = 0 as RowKind;

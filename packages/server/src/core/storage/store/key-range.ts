@@ -11,9 +11,9 @@ export interface KeyRange {
   readonly after: KeyCursor;
   /** The last slot of the range, inclusive. */
   readonly toSlot: Slot;
-  /** The number of keys to aim for. The result has at most twice as many. */
+  /** The number of keys to aim for. The result has at most twice as many, except with `keyCounts`. */
   readonly keysMax: number;
-  /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
+  /** Set this to false if neither the expiries nor the kinds are needed. The engine then ignores the values. */
   readonly withExpiries: boolean;
   /** Adds `ScannedKey.row`. It needs `withExpiries`. */
   readonly withRows?: boolean;
@@ -23,6 +23,14 @@ export interface KeyRange {
   readonly keyPrefix?: string;
   /** The result leaves out the other keys, whose rows are not decoded. They still count toward the limits. */
   readonly accepts?: (key: string) => boolean;
+  /**
+   * The database's number of keys in each slot, which its owner keeps up to date in this array. A step then consists of
+   * whole slots, unless one is large, and may be answered at once, before the call returns. It cannot be combined with
+   * `withRows`, `keyPrefix`, `accepts` or `ofPages`.
+   */
+  readonly keyCounts?: Uint32Array | undefined;
+  /** The result may leave out keys that do not start with this, where that saves work. */
+  readonly wantedPrefix?: string | undefined;
   /** Scans the names of pages instead of keys. */
   readonly ofPages?: boolean;
   /**

@@ -1,9 +1,6 @@
 import { KIB, LEVEL_2_REPLY_BYTES_MAX, MIB, SESSION_REPLY_BYTES_MAX } from "../../base/index.ts";
 
-/**
- * The number of key scans that a node runs concurrently. Each holds its rows in memory and starts with a pass over the
- * memtable, which takes 10 ms if the memtable is full.
- */
+/** The number of key scans that read the engine concurrently. Each holds its rows in memory. */
 export const KEY_SCANS_IN_FLIGHT_MAX = 4;
 /** A step of a key scan ends after this many steps of the engine, so that its request cannot time out among tombstones. */
 export const KEY_SCAN_ENGINE_STEPS_MAX = 32;

@@ -78,6 +78,8 @@ export class MemoryDatabase implements Database {
   /** True once the database's prefix record is in a write batch, which may still be in flight (`prefixes.ts`). */
   hasPrefixRecord: boolean;
   size: DatabaseSize;
+  /** Increases whenever a key is created or deleted, or may get another kind or expiry. */
+  keyChanges = 0;
 
   /**
    * `storedPrefix` is the key prefix under which the engine already has the database. Without it, the database is empty
@@ -192,6 +194,7 @@ export class MemoryDatabase implements Database {
 
   /** Writes the key's row, or deletes the key if `row` is null. */
   put(slot: Slot, key: Uint8Array, row: Row | null): void {
+    this.keyChanges += 1;
     this.#put(this.#keyIndex, slot, key, row);
   }
 
@@ -298,6 +301,7 @@ export class MemoryDatabase implements Database {
     // The engine holds nothing under a prefix that no flush has used, so such a prefix need not be replaced.
     if (this.#prefix === this.#frozenPrefix && this.hasPrefixRecord) this.#prefix = this.#newPrefix();
     this.release();
+    this.keyChanges += 1;
     this.#changed = true;
     this.size = new DatabaseSize("counted");
     this.#keyIndex = this.#rows.addKeyIndex(this.#prefix, true);

@@ -1,6 +1,6 @@
 import { crc32, u32At } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { CRC_BYTES, KEY_HEADER_BYTES, PREFIX_BYTES } from "./engine-format.ts";
+import { CRC_BYTES, headBytesAt, KEY_HEADER_BYTES, PREFIX_BYTES } from "./engine-format.ts";
 
 /** The lengths of the key (u16) and of the value (u32). */
 export const PACKED_HEADER_BYTES = 6;
@@ -34,6 +34,11 @@ export class PackedRowCursor {
   /** The offset of the name, after the key's slot and class. */
   get nameAt(): number {
     return this.keyAt + KEY_HEADER_BYTES - PREFIX_BYTES;
+  }
+
+  /** The number of bytes that `RangeOptions.heads` keeps of the value. */
+  headBytes(env: Pick<Env, "checksum">): number {
+    return this.isValid(env) ? headBytesAt(this.bytes, this.valueAt, this.end) : 0;
   }
 
   /** Like `RowCodec.isValid`. */

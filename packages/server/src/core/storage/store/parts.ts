@@ -8,8 +8,6 @@ import { Flusher } from "./flusher.ts";
 import { IncomingSnapshots } from "./incoming-snapshots.ts";
 import { IndexFiles } from "./indexes/index-files.ts";
 import { KeyIndexLoader } from "./key-index-loader.ts";
-import { KeyScanner } from "./key-scanner.ts";
-import { KeyViews } from "./key-views.ts";
 import { Keyspaces } from "./keyspaces.ts";
 import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_PER_TABLE } from "./limits.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
@@ -18,6 +16,8 @@ import { PrefixGc } from "./prefix-gc.ts";
 import { Prefixes } from "./prefixes.ts";
 import { KeyIndexShrinker } from "./rows/key-index-shrinker.ts";
 import { MemoryRows } from "./rows/memory-rows.ts";
+import { KeyScanner } from "./scans/key-scanner.ts";
+import { KeyViews } from "./scans/key-views.ts";
 import { ReplacedRows } from "./size/replaced-rows.ts";
 import { SizeScanner } from "./size/size-scanner.ts";
 import { SlotSizes } from "./slot-sizes.ts";
@@ -121,7 +121,7 @@ export function createParts(
   const deferred = new DeferredTasks(env);
   const incomingSnapshots = new IncomingSnapshots({ ...writing, keyspaces, deferred, tableBytes });
   const pausedCompactions = new PausedCompactions({ env, flusher, writes, incomingSnapshots });
-  const keyScanner = new KeyScanner(env, engine, codec, rows);
+  const keyScanner = new KeyScanner(env, engine, codec, rows.arena);
   engine.watch({
     onFlushedToTables: (engineLogNumber) => flusher.onFlushedToTables(engineLogNumber),
     onCorruption: (corruptions, resume) => pausedCompactions.add({ corruptions, resume }),

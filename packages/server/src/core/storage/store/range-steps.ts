@@ -25,7 +25,9 @@ export class SteppedRangeRead {
   }
 
   start(): void {
-    this.#readStep(this.#options, (step) => (step.yieldedAfter === undefined ? this.#done(step) : this.addStep(step)));
+    this.#readStep(this.#options, (step) =>
+      step.yieldedAfter === undefined && this.#options.heads !== true ? this.#done(step) : this.addStep(step),
+    );
   }
 
   addStep(step: RangeResult): void {
@@ -35,16 +37,24 @@ export class SteppedRangeRead {
     }
     this.#corruption ??= step.corruption;
     this.#steps += 1;
-    if (step.yieldedAfter === undefined || this.#steps === this.#options.stepsMax)
+    const yieldedAfter = step.yieldedAfter ?? this.#endOfHeads(step);
+    if (yieldedAfter === undefined || this.#steps === this.#options.stepsMax)
       return this.#done({ ...step, rows: this.#rows, corruption: this.#corruption });
     if (step.rows.length === 0) coverageProbe("store: range read yields without rows");
     // If a limit has been reached, the remaining steps only find out whether the result is complete.
     const rest = {
       ...this.#options,
-      from: successor(step.yieldedAfter),
+      from: successor(yieldedAfter),
       rowsMax: this.#options.rowsMax - this.#rows.length,
       bytesMax: Math.max(0, this.#options.bytesMax - this.#bytes),
     };
     this.#readStep(rest, (next) => this.addStep(next));
+  }
+
+  /** A step counts whole values toward `bytesMax`, so it may end although there is room for more of their heads. */
+  #endOfHeads({ rows, complete }: RangeResult): Uint8Array | undefined {
+    const { heads, rowsMax, bytesMax } = this.#options;
+    const hasRoom = heads === true && !complete && this.#rows.length < rowsMax && this.#bytes < bytesMax;
+    return hasRoom ? rows.at(-1)?.[0] : undefined;
   }
 }

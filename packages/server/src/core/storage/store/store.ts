@@ -89,6 +89,7 @@ class NodeStore implements Store {
     if (this.#parts.keyIndexShrinker.run()) env.requestIteration();
     fetches.runIteration(hasMoreToEvict);
     keyIndexLoader.runIteration();
+    this.#parts.keyScanner.runIteration();
     this.#parts.replacedRows.runIteration();
     this.#parts.indexFiles.reader.runIteration();
     flusher.flushIfLarge();
@@ -122,6 +123,7 @@ class NodeStore implements Store {
     if (!pausedCompactions.isEmpty)
       writes.addCallback(() => pausedCompactions.resolve([...keyspaces.all, ...incomingSnapshots.keyspaces]));
     flusher.schedule.isDiskNearlyFull = isDiskNearlyFull;
+    if (this.#parts.keyScanner.tick(nowMs)) flusher.flush(() => undefined);
     flusher.flushIfOld();
   }
 

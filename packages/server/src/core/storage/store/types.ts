@@ -56,13 +56,17 @@ export type { KeyCursor, KeyRange };
 export interface ScannedKey extends RowKey {
   /** 0 if the key has no TTL, or if expiries were not requested. */
   readonly expiresAtMs: number;
+  /** Present if expiries were requested. */
+  readonly kind?: RowKind | undefined;
   /** Present if it was requested. For a value with pages, it is the whole head row. */
-  readonly row?: RowMetadata;
+  readonly row?: RowMetadata | undefined;
 }
 
 /** The result of one step of a key scan: a consistent view of the range's first keys, ordered by slot and key. */
 export interface ScannedKeys {
   readonly keys: readonly ScannedKey[];
+  /** How many keys `wantedPrefix` has left out, except in a `KeyView`. The result then consists of whole slots. */
+  readonly skipped?: number;
   /** True if the range has no further keys. Among deleted keys, a result can be empty and yet incomplete. */
   readonly complete: boolean;
   /** The result covers the range up to this position. It is the end of the range if `complete` is true. */
@@ -77,7 +81,7 @@ export interface KeyView {
    * called before this method returns.
    */
   scan(
-    range: Pick<KeyRange, "after" | "toSlot" | "keysMax" | "withExpiries" | "meter">,
+    range: Pick<KeyRange, "after" | "toSlot" | "keysMax" | "withExpiries" | "keyCounts" | "wantedPrefix" | "meter">,
     done: (keys: ScannedKeys | undefined) => void,
   ): void;
   close(): void;
@@ -402,11 +406,11 @@ export interface Store {
   ): void;
   /**
    * Reads the first keys of a range in one database. The slots in `range` have no database number. The result shows the
-   * state at the time of the call. If KEY_SCANS_IN_FLIGHT_MAX other scans are in flight, the scan waits, and shows the
+   * state at the time of the call. If the node is busy with other scans, this one waits, and shows the
    * state at the time at which it starts.
    *
    * `done` gets undefined if the keyspace was dropped before the scan started, and is not called if the keyspace
-   * becomes corrupt. The result is decoded in one event, which takes about 2 ms for 500 keys.
+   * becomes corrupt. The result is decoded in one event.
    */
   scanKeys(database: Database, range: KeyRange, done: (keys: ScannedKeys | undefined) => void): void;
   /**

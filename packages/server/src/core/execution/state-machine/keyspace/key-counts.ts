@@ -28,6 +28,8 @@ const FIELD_TTLS_ROW = "with-ends";
 /** The counters of one physical database. */
 class DatabaseCounts {
   readonly slots: Uint32Array = new Uint32Array(SLOT_COUNT);
+  /** The sums of `slots` by system row, without the slots that the shard does not own. They shorten `slotOfRank`. */
+  readonly rows: Uint32Array = new Uint32Array(ROWS_PER_DATABASE);
   keys = 0;
   /** The keys that have a TTL, including those that have expired and are not deleted yet. */
   expiring = 0;
@@ -35,6 +37,17 @@ class DatabaseCounts {
   /** The hashes in which a field has a TTL. */
   hashesWithTtls = 0;
   hashesWithTtlsDirty = false;
+
+  addOwned(slot: number, keys: number): void {
+    const row = Math.floor(slot / SLOTS_PER_ROW);
+    this.rows[row] = (this.rows[row] as number) + keys;
+    this.keys += keys;
+  }
+
+  clearOwned(): void {
+    this.rows.fill(0);
+    this.keys = 0;
+  }
 }
 
 /**
@@ -60,7 +73,9 @@ export class KeyCounts {
   recount(): void {
     for (const counts of this.#databases) {
       if (counts === undefined) continue;
-      counts.keys = counts.slots.reduce((sum, count, at) => sum + (this.#excludes(toSlot(at)) ? 0 : count), 0);
+      counts.clearOwned();
+      for (let at = 0; at < SLOT_COUNT; at += 1)
+        if (!this.#excludes(toSlot(at))) counts.addOwned(at, counts.slots[at] as number);
     }
   }
 
@@ -89,6 +104,10 @@ export class KeyCounts {
     return this.#databases[databaseOf(slot)]?.slots[hashSlotOf(slot)] ?? 0;
   }
 
+  storedKeysBySlot(database: number): Uint32Array | undefined {
+    return this.#databases[database]?.slots;
+  }
+
   #countersOf(database: number): DatabaseCounts {
     let counts = this.#databases[database];
     if (counts === undefined) {
@@ -106,15 +125,17 @@ export class KeyCounts {
     const count = (counts.slots[at] as number) + by;
     assert(count >= 0, "a slot's key count is not negative");
     counts.slots[at] = count;
-    if (!this.#excludes(slot)) counts.keys += by;
+    if (!this.#excludes(slot)) counts.addOwned(at, by);
     this.#dirty.add(database * ROWS_PER_DATABASE + Math.floor(at / SLOTS_PER_ROW));
   }
 
   /** The slot of the key with this rank in slot order. The rank must be below `keysIn`. */
   slotOfRank(database: number, rank: number): Slot {
-    const { slots } = this.#countersOf(database);
+    const { slots, rows } = this.#countersOf(database);
     let left = rank;
-    for (let at = 0; ; at += 1) {
+    let row = 0;
+    for (; row < ROWS_PER_DATABASE && left >= (rows[row] as number); row += 1) left -= rows[row] as number;
+    for (let at = row * SLOTS_PER_ROW; ; at += 1) {
       assert(at < SLOT_COUNT, "a key's rank is below the number of keys");
       if (!this.#excludes(toSlot(at))) left -= slots[at] as number;
       if (left < 0) return withDatabaseNumber(database, toSlot(at));
@@ -129,7 +150,7 @@ export class KeyCounts {
         if (counts.slots[at] !== 0) this.#dirty.add(number * ROWS_PER_DATABASE + Math.floor(at / SLOTS_PER_ROW));
       }
       counts.slots.fill(0);
-      counts.keys = 0;
+      counts.clearOwned();
       counts.expiring = 0;
       counts.expiringDirty = true;
       // Format level 1 has no FIELD_TTLS_ROW, so that row is written only if its count was not 0.
@@ -172,7 +193,7 @@ export class KeyCounts {
     for (let i = 0; i < SLOTS_PER_ROW; i += 1) {
       const count = view.getUint32(i * 4, true);
       counts.slots[first + i] = count;
-      if (!this.#excludes(toSlot(first + i))) counts.keys += count;
+      if (!this.#excludes(toSlot(first + i))) counts.addOwned(first + i, count);
     }
   }
 

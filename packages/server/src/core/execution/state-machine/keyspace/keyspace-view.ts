@@ -38,6 +38,10 @@ export class ShardKeyspaceView implements KeyspaceView {
     return this.#counts.keysInSlot(this.#databases.physicalSlotOf(slot));
   }
 
+  storedKeysBySlot(database: number): Uint32Array | undefined {
+    return this.#counts.storedKeysBySlot(this.#databases.physicalNumberOf(database));
+  }
+
   slotOfKey(rank: number, database: number): Slot {
     return hashSlotOf(this.#counts.slotOfRank(this.#databases.physicalNumberOf(database), rank));
   }

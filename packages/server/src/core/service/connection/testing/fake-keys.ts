@@ -8,6 +8,7 @@ import {
   OK,
   observing,
   type Reply,
+  valueTypeOfKind,
   wholeKeyspace,
 } from "../../../execution/commands/index.ts";
 import { databaseIn, keyIn, nameIn } from "../../../execution/commands/testing/names.ts";
@@ -86,7 +87,9 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
       const behind = inOrder.filter(({ slot }) => slot >= first && slot <= page.toSlot).slice(page.cursorId);
       const found = behind.slice(0, page.keysMax);
       const next = behind.length > found.length ? { slot: first, cursorId: page.cursorId + found.length } : undefined;
-      return encodeKeyScanReply({ keys: found.map(({ key }) => latin1Bytes(key)), examined: found.length, next });
+      const typeOf = (key: string): unknown => valueTypeOfKind((rows.get(nameOf(key)) as Row).kind);
+      const typed = found.filter(({ key }) => page.type === undefined || typeOf(key) === page.type);
+      return encodeKeyScanReply({ keys: typed.map(({ key }) => latin1Bytes(key)), examined: found.length, next });
     }
     default:
       return undefined;

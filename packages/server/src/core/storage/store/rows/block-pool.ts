@@ -16,7 +16,7 @@ const LINE_WORDS = 16;
 /** See `StoreOptions.overwritesFreedBlocks`. */
 const FREED_BYTE = 0xdd;
 
-const blockOf = (address: number): number => address >>> OFFSET_BITS;
+export const blockOf = (address: number): number => address >>> OFFSET_BITS;
 export const wordOf = (address: number): number => (address & ((1 << OFFSET_BITS) - 1)) << 1;
 export const addressOf = (blockNumber: number, word: number): number => (blockNumber << OFFSET_BITS) | (word >> 1);
 
@@ -40,8 +40,11 @@ export class Block implements BlockMemory {
   isShared = false;
   /** The number of the flush that writes the block's rows, or 0 if they need no flush (see `RowArena`). */
   readonly flushNumber: number;
+  /** Unlike the block's number, this is never reused. */
+  readonly serial: number;
 
-  constructor(words: Int32Array, flushNumber: number) {
+  constructor(words: Int32Array, flushNumber: number, serial: number) {
+    this.serial = serial;
     this.words = words;
     this.buffer = words.buffer;
     this.bytes = new Uint8Array(this.buffer);
@@ -65,6 +68,8 @@ export class BlockPool {
   readonly #spareWordsMax: number;
   readonly #overwritesFreed: boolean;
   count = 0;
+  /** The number of blocks that have ever been added. */
+  added = 0;
 
   constructor(words: number, spareBytesMax: number = FLUSH_BYTES, overwritesFreed = false) {
     this.#overwritesFreed = overwritesFreed;
@@ -112,7 +117,8 @@ export class BlockPool {
     assert(number < BLOCKS_MAX, "the arena stays within its address range");
     const words = this.takeMemory(this.blockWords);
     this.#memory[number] = words;
-    this.#blocks[number] = new Block(words, flushNumber);
+    this.#blocks[number] = new Block(words, flushNumber, this.added);
+    this.added += 1;
     this.count += 1;
     return number;
   }

@@ -107,6 +107,21 @@ export class RowArena {
     return this.#blocks.blockNumberEnd;
   }
 
+  /** The number of blocks that have ever been added. While it stays the same, only the `openBlocks` get rows. */
+  get blocksAdded(): number {
+    return this.#blocks.added;
+  }
+
+  /** The numbers of the blocks that are being filled. A number is -1 if there is no such block. */
+  get openBlocks(): number[] {
+    return [this.#openBlocks.memtable, this.#openBlocks.cache];
+  }
+
+  /** The number of the last flush that has completed. */
+  get durableFlush(): number {
+    return this.#durableFlush;
+  }
+
   blockByNumber(number: number): Block | undefined {
     return this.#blocks.blockByNumber(number);
   }

@@ -18,7 +18,7 @@
  * After a row is written, only its flags change, unless `MemoryRows.editInPlace` edits its payload. In this folder,
  * `at` is the offset in words of a row within its block.
  */
-import { latin1 } from "../../../base/index.ts";
+import { latin1Part } from "../../../base/index.ts";
 import { PARTITION_BITS, PARTITION_MASK } from "./key-hash.ts";
 
 /** The memory of one arena block. */
@@ -96,19 +96,19 @@ export const payloadAt = (words: Int32Array, at: number): number =>
 /** Returns the row's key as a latin1 string. */
 export function keyAt({ words, bytes }: BlockMemory, at: number): string {
   const from = (at + HEADER_WORDS) * 4;
-  return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
+  return latin1Part(bytes, from, from + keyBytesAt(words, at));
 }
 
-/** Compares the row's key with `text.slice(from)`, where `text` is latin1. It creates no string. */
-export function compareKeyAt({ words, bytes }: BlockMemory, at: number, text: string, from: number): number {
+/** Compares the row's key with a latin1 text. It creates no string. */
+export function compareKeyAt({ words, bytes }: BlockMemory, at: number, text: string): number {
   const start = (at + HEADER_WORDS) * 4;
   const length = keyBytesAt(words, at);
-  const shared = Math.min(length, text.length - from);
+  const shared = Math.min(length, text.length);
   for (let i = 0; i < shared; i += 1) {
-    const difference = (bytes[start + i] as number) - text.charCodeAt(from + i);
+    const difference = (bytes[start + i] as number) - text.charCodeAt(i);
     if (difference !== 0) return difference;
   }
-  return length - (text.length - from);
+  return length - text.length;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { latin1, latin1Bytes } from "../../../base/index.ts";
+import { crc32, latin1, latin1Bytes } from "../../../base/index.ts";
 import type { Engine, EngineSnapshot, RangeOptions, RangeResult } from "../../../env/index.ts";
 
 /** An engine under test, with a way to crash it. */
@@ -173,6 +173,25 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     expect(await rangeText(engine, "", "z", { bytesMax: 1 })).toEqual({ rows: ["a=xx"], complete: false });
     expect(await rangeText(engine, "", "z", { rowsMax: 4 })).toMatchObject({ complete: true });
     expect(await rangeText(engine, "", "z", { values: false })).toEqual({ rows: ["a=", "b=", "c="], complete: true });
+  });
+
+  check("a range of heads has no payloads, and nothing of a corrupt row", async ({ engine }) => {
+    const key = (name: string): string => `0000ss\x01${name}`;
+    const row = (name: string, text: string): string => {
+      const checksum = Uint32Array.of(crc32(bytes(key(name).slice(4) + text)));
+      return text + latin1(new Uint8Array(checksum.buffer));
+    };
+    const [plain, expiring, payload] = ["\x01\x00version.", "\x02\x01version.expiry..", "v".repeat(1_000)];
+    await write(engine, {
+      [key("a")]: row("a", plain + payload),
+      [key("b")]: row("b", expiring + payload),
+      [key("c")]: row("another key", plain + payload),
+      [key("d")]: row("d", plain),
+    });
+    const rows = [`${key("a")}=${plain}`, `${key("b")}=${expiring}`, `${key("c")}=`, `${key("d")}=${plain}`];
+    expect(await rangeText(engine, "", "z", { heads: true, bytesMax: 500 })).toEqual({ rows, complete: true });
+    const first = await rangeText(engine, "", "z", { heads: true, bytesMax: 500, rowsMax: 2 });
+    expect(first).toEqual({ rows: rows.slice(0, 2), complete: false });
   });
 
   check("a snapshot stands still while the engine goes on", async ({ engine }) => {

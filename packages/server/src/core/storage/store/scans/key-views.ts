@@ -1,11 +1,11 @@
-import { MIB, type SlotRange } from "../../base/index.ts";
-import type { Engine, Env } from "../../env/index.ts";
+import { MIB, type SlotRange } from "../../../base/index.ts";
+import type { Engine, Env } from "../../../env/index.ts";
+import type { MemoryDatabase } from "../memory-database.ts";
+import type { MemoryKeyspace } from "../memory-keyspace.ts";
+import type { PausedCompactions } from "../paused-compactions.ts";
+import type { MemoryRows } from "../rows/memory-rows.ts";
+import type { KeyView } from "../types.ts";
 import type { KeyScanner, ScanSource } from "./key-scanner.ts";
-import type { MemoryDatabase } from "./memory-database.ts";
-import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import type { PausedCompactions } from "./paused-compactions.ts";
-import type { MemoryRows } from "./rows/memory-rows.ts";
-import type { KeyView } from "./types.ts";
 import { UnflushedKeys } from "./unflushed-keys.ts";
 
 /** A view keeps overwritten values on disk, so it is closed this long after it was last read. */
@@ -52,6 +52,7 @@ export class KeyViews {
       prefix: database.prefix,
       snapshot: pausedCompactions.track(keyspace, engine.snapshot()),
       unflushed,
+      keyChanges: database.keyChanges,
       isLost: () => source === undefined || lifecycle.state !== "live" || lifecycle.corruptionCount !== corruptionCount,
     };
     const view: KeyView = {

@@ -1,7 +1,7 @@
-import { SLOT_COUNT, type SlotRange } from "../../base/index.ts";
-import type { KeyIndex } from "./rows/key-index.ts";
-import type { MemoryRows } from "./rows/memory-rows.ts";
-import { type BlockMemory, FIRST_WORD, payloadAt, slotIn, Word } from "./rows/row-layout.ts";
+import { SLOT_COUNT, type SlotRange } from "../../../base/index.ts";
+import type { KeyIndex } from "../rows/key-index.ts";
+import type { MemoryRows } from "../rows/memory-rows.ts";
+import { type BlockMemory, FIRST_WORD, payloadAt, slotIn, Word } from "../rows/row-layout.ts";
 
 const INITIAL_WORDS = 1_024;
 
@@ -38,11 +38,9 @@ export class UnflushedKeys {
     return this.#block.words.byteLength + this.#firstRows.byteLength;
   }
 
-  /** Visits the rows in the order of their slots, from the slot `from` on, for as long as `isWanted` holds for a slot. */
-  each(from: number, isWanted: (slot: number) => boolean, visit: (block: BlockMemory, at: number) => void): void {
+  each(slot: number, visit: (block: BlockMemory, at: number) => void): void {
     const block = this.#block;
-    for (let slot = from; isWanted(slot); slot += 1)
-      for (let at = this.#firstRows[slot] as number; at !== 0; at = block.words[at + Word.hashCode] as number)
-        visit(block, at);
+    for (let at = this.#firstRows[slot] as number; at !== 0; at = block.words[at + Word.hashCode] as number)
+      visit(block, at);
   }
 }
