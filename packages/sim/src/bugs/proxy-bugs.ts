@@ -1,6 +1,6 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
 import type { ConnectionHandler } from "sherd/core/env";
-import { Input, Output, PendingWrites, Upstream } from "sherd/core/proxy/client";
+import { Gathering, Input, Output, PendingWrites, Upstream } from "sherd/core/proxy/client";
 import { Doubts } from "sherd/core/proxy/order";
 import { Cancellations } from "sherd/core/proxy/sites";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
@@ -176,6 +176,13 @@ const withPatientClients = withProfile("crashes", [
     make: givesUpEarly,
     ...proxied(),
     breaks: "a proxy hides faults from its clients",
+  },
+  {
+    name: "proxy-gathers-for-ever",
+    what: "a job that waits for more requests starts only if they come",
+    make: () => patched(Gathering, () => ({ wakeSoon() {} })),
+    ...proxied("pipelines"),
+    breaks: ["every request gets a reply", "a proxy serves while a quorum exists"],
   },
 ]);
 

@@ -73,6 +73,7 @@ export class SimProxy implements HostProxy, MonitoredProxy {
       monotonicMs: () => world.age.uptimeMs + world.nowMs,
       random32: () => random.u32(),
       defer: (work) => world.after(0, () => process.run(work)),
+      soon: (work) => world.after(1, () => process.run(work)),
       log(_level, message, fields) {
         sessions.hasBeenRefused ||= message.startsWith("a session cannot be opened");
         world.coverage.count(`proxy log: ${message.replace(/\d+/g, "#").slice(0, 40)}`);

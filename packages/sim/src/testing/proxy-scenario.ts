@@ -333,6 +333,7 @@ export class ProxyScenario {
       monotonicMs: () => world.nowMs,
       random32: () => random.below(2 ** 32),
       defer: (work: () => void) => world.after(0, work),
+      soon: (work: () => void) => world.after(1, work),
       log: (_level: string, message: string, fields?: object) =>
         void this.log.push(`${message} ${JSON.stringify(fields)}`),
     };

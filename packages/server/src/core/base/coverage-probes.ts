@@ -256,6 +256,7 @@ export const COVERAGE_PROBES = [
   "upgrade: format level raised",
   "proxy: connection restored",
   "proxy: hedge won",
+  "proxy: job waits for more requests",
   "proxy: request sent on a lane",
   "proxy: lane's request goes home",
   "proxy: lane stalled",

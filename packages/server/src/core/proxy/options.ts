@@ -22,6 +22,8 @@ export const PROXY_LIMITS: ProxyLimits = { clientsMax: 10_000, bufferBytesMax: 1
 export type ProxyEnv = Pick<Env, "monotonicMs" | "random32" | "log"> & {
   /** Runs the work once the current event has been handled. */
   readonly defer: (work: () => void) => void;
+  /** Runs the work after about a millisecond. */
+  readonly soon: (work: () => void) => void;
 };
 
 /** One cluster. */

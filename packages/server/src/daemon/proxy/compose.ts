@@ -76,6 +76,7 @@ export class RunningProxy {
         random32: () => randomInt(2 ** 32),
         log,
         defer: (work) => process.nextTick(work),
+        soon: (work) => void setTimeout(work, 1),
       },
       {
         identity: { id: randomUUID(), host: hostname(), listen, version: VERSION },

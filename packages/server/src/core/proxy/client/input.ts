@@ -123,6 +123,12 @@ export class Input {
     return this.#parsed.length - this.#firstParsed > count || this.isTooLongToScan;
   }
 
+  /** Returns the first commands that wait for a job. The client must have logged in. */
+  backlogUpTo(count: number): Command[] {
+    this.#parseAhead(count);
+    return this.#parsed.slice(this.#firstParsed, this.#firstParsed + count);
+  }
+
   /** Whether `footprint` leaves out some input because of its size. */
   get isTooLongToScan(): boolean {
     return this.backlogBytes > LOOK_AHEAD_BYTES_MAX && this.#unparsedBytes > 0 && !this.parser.unauthenticated;
