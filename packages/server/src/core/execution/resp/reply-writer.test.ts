@@ -100,6 +100,46 @@ test("a buffer that the socket keeps is not written into again", () => {
   expect(latin1(kept)).toBe("+OK\r\n");
 });
 
+test("writers that share the pool keep their output apart, whichever buffers the socket keeps", () => {
+  const step = fc.record({
+    writer: fc.nat(2),
+    lengths: fc.array(fc.constantFrom(0, 700, 9_000, 20_000, 32_767, 32_768), { maxLength: 8 }),
+    sends: fc.boolean(),
+  });
+  const property = fc.property(fc.array(step), fc.infiniteStream(fc.boolean()), (steps, keeps) => {
+    const all = [0, 1, 2].map(() => ({ out: new ReplyWriter(), sent: [] as Uint8Array[], wire: [] as Uint8Array[] }));
+    const send = ({ out, sent }: (typeof all)[number]): void =>
+      out.sendTo((bytes) => {
+        const isKept = keeps.next().value === true;
+        sent.push(isKept ? bytes : bytes.slice());
+        return !isKept;
+      });
+    for (const [at, { writer, lengths, sends }] of steps.entries()) {
+      const each = all[writer] as (typeof all)[number];
+      for (const length of lengths) {
+        const bytes = new Uint8Array(length).fill(at);
+        each.out.reply({ type: "bulk", bytes });
+        each.wire.push(utf8Bytes(`$${length}\r\n`), bytes, utf8Bytes("\r\n"));
+      }
+      if (sends) send(each);
+    }
+    for (const each of all) send(each);
+    for (const { sent, wire } of all) expect(Buffer.compare(concatBytes(sent), concatBytes(wire))).toBe(0);
+  });
+  fc.assert(property, { numRuns: 40 });
+});
+
+test("a connection with much output in each write needs no new buffers", () => {
+  const writer = new ReplyWriter();
+  const buffers = new Set<ArrayBufferLike>();
+  const sizes = Array.from({ length: 8 }, () => {
+    for (let count = 0; count < 640; count += 1) writer.reply(bulk("x".repeat(500)));
+    writer.sendTo(({ buffer }) => buffers.add(buffer).size > 0);
+    return buffers.size;
+  });
+  expect(sizes[7]).toBe(sizes[3]);
+});
+
 const chunksOf = (lengths: readonly number[]): Uint8Array[] =>
   lengths.map((length, at) => new Uint8Array(length).fill(at));
 

@@ -56,9 +56,12 @@ export class ReplyWriter {
   level: Level = LEVEL_NEWEST;
   /** The buffer to which new output is appended. */
   #buffer: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
-  /** The output that precedes `#buffer`: views of large values, and a copy of the output that came before each. */
-  #finished: (Uint8Array | ChunkedBulk)[] = [];
+  /** The connection's own buffer, while `#buffer` is from the pool. */
+  #kept: ByteWriter | undefined;
+  /** The output that precedes `#buffer`: full buffers, views of large values, and a copy of the output before each view. */
+  #finished: (ByteWriter | Uint8Array | ChunkedBulk)[] = [];
   #finishedBytes = 0;
+  #finishedSpareBytes = 0;
 
   get length(): number {
     return this.#finishedBytes + this.#buffer.length;
@@ -66,7 +69,7 @@ export class ReplyWriter {
 
   /** The allocated size of the output buffers, of which `length` bytes are used. */
   get capacityBytes(): number {
-    return this.#finishedBytes + this.#buffer.raw.length;
+    return this.#finishedBytes + this.#finishedSpareBytes + this.#buffer.raw.length + (this.#kept?.raw.length ?? 0);
   }
 
   /**
@@ -79,20 +82,19 @@ export class ReplyWriter {
       const finished = this.#finished;
       this.#finished = [];
       this.#finishedBytes = 0;
+      this.#finishedSpareBytes = 0;
       for (const part of finished) {
         if (part instanceof ChunkedBulk) sendChunks(part.chunks, send);
-        else send(part);
+        else if (!(part instanceof ByteWriter)) send(part);
+        else if (send(part.view())) addToPool(part);
       }
     }
     if (this.#buffer.length === 0) return;
     const isReusable = send(this.#buffer.view());
-    const capacity = this.#buffer.raw.length;
-    if (isReusable && capacity <= POOLED_BYTES_MAX) {
-      this.#buffer.reset();
-      if (capacity <= OUTPUT_BYTES_KEPT) return;
-      if (bufferPool.length < POOLED_BUFFERS_MAX) bufferPool.push(this.#buffer);
-    }
-    this.#buffer = new ByteWriter(OUTPUT_BYTES_INITIAL);
+    if (isReusable && this.#buffer.raw.length <= OUTPUT_BYTES_KEPT) return this.#buffer.reset();
+    if (isReusable) addToPool(this.#buffer);
+    this.#buffer = this.#kept ?? new ByteWriter(OUTPUT_BYTES_INITIAL);
+    this.#kept = undefined;
   }
 
   /** Copies all output to `target` at offset `at`, and empties the writer. A short reply needs no allocation. */
@@ -110,14 +112,27 @@ export class ReplyWriter {
     });
   }
 
-  /** Switches to a buffer from the pool, if that avoids growing the current buffer for `bytes` more bytes. */
-  #takePooledBuffer(bytes: number): void {
-    const needed = this.#buffer.length + bytes;
-    const pooled = needed <= this.#buffer.raw.length ? undefined : bufferPool.at(-1);
-    if (pooled === undefined || needed > pooled.raw.length) return;
-    bufferPool.pop();
-    pooled.bytes(this.#buffer.view());
-    this.#buffer = pooled;
+  /**
+   * Call this before a value is appended. Output beyond OUTPUT_BYTES_KEPT goes into buffers from the pool, one after the
+   * other, because growing a large buffer for each write would cause full garbage collections.
+   */
+  #makeRoom(bytes: number): void {
+    const buffer = this.#buffer;
+    const capacity = buffer.raw.length;
+    const needed = buffer.length + bytes + HEADERS_BYTES;
+    if (needed <= capacity || needed <= OUTPUT_BYTES_KEPT) return;
+    const pooledBytes = bufferPool.at(-1)?.raw.length ?? 0;
+    if (Math.max(needed, 2 * capacity) > POOLED_BYTES_MAX && buffer.length > 0) {
+      this.#finished.push(buffer);
+      this.#finishedBytes += buffer.length;
+      this.#finishedSpareBytes += capacity - buffer.length;
+      this.#buffer = (pooledBytes >= bytes + HEADERS_BYTES && bufferPool.pop()) || new ByteWriter(POOLED_BYTES_MAX);
+    } else if (pooledBytes >= needed) {
+      this.#buffer = bufferPool.pop() as ByteWriter;
+      this.#buffer.bytes(buffer.view());
+      buffer.reset();
+      if (capacity <= OUTPUT_BYTES_KEPT) this.#kept = buffer;
+    }
   }
 
   /** Appends a reply. The most frequent replies, such as the OK of SET, are tested first. */
@@ -135,7 +150,6 @@ export class ReplyWriter {
   }
 
   #packed({ type, count, leadingChunks, bytes }: Packed): void {
-    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#takePooledBuffer(bytes.length + HEADER_BYTES_MAX);
     this.aggregateHeader(type, count);
     for (const part of leadingChunks) this.encoded(part);
     this.encoded(bytes);
@@ -184,8 +198,9 @@ export class ReplyWriter {
 
   /** Appends bytes that are already encoded, such as a message for several connections. Large parts are not copied. */
   encoded(bytes: Uint8Array, uncopiedBytesMin: number = REPLY_UNCOPIED_BYTES_MIN): void {
-    if (bytes.length < uncopiedBytesMin) this.#buffer.bytes(bytes);
-    else this.#appendUncopied(bytes);
+    if (bytes.length >= uncopiedBytesMin) return this.#appendUncopied(bytes);
+    this.#makeRoom(bytes.length);
+    this.#buffer.bytes(bytes);
   }
 
   #otherReply(reply: Reply): void {
@@ -259,6 +274,7 @@ export class ReplyWriter {
   #bulk(bytes: Uint8Array): void {
     const length = bytes.length;
     if (length >= REPLY_UNCOPIED_BYTES_MIN) return this.#largeBulk(bytes);
+    this.#makeRoom(length);
     const out = this.#buffer;
     const digits = digitsOf(length);
     let at = out.skip(digits + length + 5);
@@ -349,8 +365,15 @@ const OUTPUT_BYTES_KEPT = 16 * 1024;
 const POOLED_BYTES_MAX = 64 * 1024;
 const POOLED_BUFFERS_MAX = 32;
 const bufferPool: ByteWriter[] = [];
-/** The maximum length of an array header. */
-const HEADER_BYTES_MAX = 16;
+/** The room that is left behind a value, so that its header and the short replies that follow rarely grow the buffer. */
+const HEADERS_BYTES = 256;
+
+function addToPool(buffer: ByteWriter): void {
+  const capacity = buffer.raw.length;
+  buffer.reset();
+  if (capacity > OUTPUT_BYTES_KEPT && capacity <= POOLED_BYTES_MAX && bufferPool.length < POOLED_BUFFERS_MAX)
+    bufferPool.push(buffer);
+}
 
 /** For the encoded bulk string at `at`, returns the offset of its text and the offset after its final CRLF. */
 function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonly end: number } {
