@@ -175,6 +175,7 @@ export const COVERAGE_PROBES = [
   "staging: parts loaded",
   "state machine: command exceeds its limits",
   "state machine: command pauses between steps",
+  "state machine: pages are staged",
   "state machine: command uses a blocking read",
   "state machine: look-ahead finds rows",
   "state machine: queue is read ahead",

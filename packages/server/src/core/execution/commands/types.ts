@@ -3,7 +3,7 @@
  * reads and writes its shard; and `CommandSpec`, which describes a command to the rest of the server.
  */
 
-import { type Level, type Rules, type Slot } from "../../base/index.ts";
+import { type Level, type Rules, type Slot, type Steps } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
 import type { Library, LibraryStore } from "./families/scripting/libraries.ts";
 import type { EventRecorder, EventRule } from "./machinery/events/types.ts";
@@ -254,9 +254,11 @@ export interface CommandSpec {
   readonly events?: EventRule;
   /**
    * True for a command whose handler may run in steps, and pause between them (`machinery/runtime/steps.ts`). In a
-   * transaction, in a script and on the coordinator it still runs without a pause.
+   * script, on the coordinator and normally in a transaction, it still runs without a pause.
    */
   readonly runsInSlices?: boolean;
+  /** Such a command pauses in a transaction too. It must abort by itself if it has had a cache miss before a pause. */
+  readonly pausesInTransaction?: boolean;
   /** True if the command only inspects its keys, and so does not reset their idle times, as in Redis. */
   readonly keepsIdleTime?: boolean;
   /** True for a read that reports how a replica holds a key. Replicas need not agree on that, so it is not logged. */
@@ -347,6 +349,10 @@ export interface TransactionRows extends CommandContext {
   readonly changes: Iterable<RowChange>;
   /** While this is set, lookups count as keyspace hits and misses. */
   countsLookups: boolean;
+  /** Set while a command with `pausesInTransaction` runs. */
+  slices: TransactionSlices | undefined;
+  /** Returns steps that do most of the work of a large `commit`, and change nothing. No write may follow them. */
+  prepareCommit(): Steps | undefined;
   /** Applies the buffered writes to the underlying context. */
   commit(): void;
 }
@@ -391,6 +397,8 @@ export interface TransactionProgress {
   /** The next command to run. `remaining` yields the commands after it. */
   next: IteratorResult<QueuedCommand, void> | undefined;
   readonly remaining: Iterator<QueuedCommand, void>;
+  /** The result of `rows.prepareCommit`, once all commands have run. */
+  preparation: Steps | undefined;
 }
 
 /** A script and its inputs. */

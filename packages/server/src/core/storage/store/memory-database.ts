@@ -3,7 +3,7 @@ import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
 import { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";
-import { type Database, type Expiry, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
+import { type Database, type Expiry, type FieldExpiry, NO_ROW, type Row, RowKind, type RowMetadata } from "./types.ts";
 
 interface StaleFieldExpiry extends Expiry {
   /** The time that the index should list for the key instead, or 0 for none. */
@@ -202,13 +202,22 @@ export class MemoryDatabase implements Database {
     this.#put(this.#pageIndex, slot, name, page === null ? null : newRow(RowKind.page, 0, 0, page));
   }
 
+  /** Like `putPage`, for a page of `length` bytes that the memtable already has at `address`. */
+  linkPage(slot: Slot, name: Uint8Array, address: number, length: number): void {
+    this.#rows.currentKey.set(name);
+    this.#countWrite(this.#pageIndex, slot, name, this.#rows.linkPage(this.#pageIndex, slot, address), length);
+  }
+
   #put(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, row: Row | null): void {
-    this.#changed = true;
     this.#rows.currentKey.set(name);
     if (keyIndex === this.#keyIndex && row !== null) this.#rows.accessTimes.record(this.#rows.currentKey.hashCode);
-    const oldLength = this.#rows.put(keyIndex, slot, row);
+    this.#countWrite(keyIndex, slot, name, this.#rows.put(keyIndex, slot, row), row?.payload.length ?? NO_ROW);
+  }
+
+  #countWrite(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, oldLength: number | undefined, length: number): void {
+    this.#changed = true;
     const oldBytes = oldLength === undefined || oldLength < 0 ? 0 : logicalBytesOf(name.length, oldLength);
-    this.size.add(slot, (row === null ? 0 : logicalBytesOf(name.length, row.payload.length)) - oldBytes);
+    this.size.add(slot, (length < 0 ? 0 : logicalBytesOf(name.length, length)) - oldBytes);
     if (oldLength === undefined) this.#onReplaced(this.size, keyIndex, slot, name);
   }
 

@@ -23,6 +23,7 @@ import type { Block } from "./rows/block-pool.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
 import { KeyspaceSize } from "./size/keyspace-size.ts";
+import { PageStage } from "./staged-pages.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
   type BlockingReadPolicy,
@@ -40,6 +41,7 @@ import {
   type RowMetadata,
   type RowObserver,
   type RowToFetch,
+  type StagedPages,
 } from "./types.ts";
 
 /** `MissObserver` learns of this many rows of a fetch. */
@@ -279,6 +281,20 @@ export class MemoryKeyspace implements Keyspace {
     this.observer?.changed(slot, name, true);
     this.keyObserver?.pageChanged(slot, name);
     this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
+  }
+
+  stagePages(slot: Slot): StagedPages<Uint8Array> {
+    const stage = new PageStage(this.#rows, hashSlotOf(slot));
+    const commit = (): void => {
+      this.#beginWrite();
+      const database = this.databases.forWrite(slot);
+      stage.moveToMemtable(database.pageIndex, (name, address, length) => {
+        this.observer?.changed(slot, name, true);
+        this.keyObserver?.pageChanged(slot, name);
+        database.linkPage(hashSlotOf(slot), name, address, length);
+      });
+    };
+    return { add: (name, page) => stage.add(name, page), commit };
   }
 
   editRowInPlace(

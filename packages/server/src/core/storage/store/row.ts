@@ -80,3 +80,11 @@ export const newRow = <Bytes extends Payload>(
   version: number,
   payload: Bytes,
 ): RowMetadata & { readonly payload: Bytes } => new RowObject(kind, expiresAtMs, version, payload);
+
+/** Pages that are copied one by one, possibly over many events, and then written together at little cost. */
+export interface StagedPages<Name> {
+  /** Copies a page. This is not a write, and the memory counts as that of the command. */
+  add(name: Name, page: Uint8Array): void;
+  /** Has the effect of `putPage` for each page. Call it at most once. */
+  commit(): void;
+}

@@ -29,6 +29,11 @@ import type {
 } from "./types.ts";
 import { writeAllowanceBytes } from "./write-throttle.ts";
 
+/** A flush that is larger than this share of the memtable borrows from the row cache, so that writes have the rest. */
+const FROZEN_SHARE_MAX = 2 / 3;
+/** It borrows at most this share of the cache. The blocks of indexes may take the other half. */
+const BORROWED_SHARE_MAX = 1 / 2;
+
 /** Limits the eviction work of one event-loop iteration, counted in small rows. See `Evictor.run`. */
 export const EVICT_ROWS_PER_ITERATION = 2_000;
 
@@ -76,6 +81,7 @@ class NodeStore implements Store {
     this.#throttlesWrites = options.throttlesWrites === true;
     this.#snapshotChunkBytes = options.snapshotChunkBytes ?? SNAPSHOT_CHUNK_BYTES;
     this.#cacheBytesMax = Math.min(options.cacheBytesMax, ROW_CACHE_BYTES_MAX);
+    this.#arena.frozenBytesMax = Math.ceil(this.#memtableBytesMax * FROZEN_SHARE_MAX);
   }
 
   // --- the event loop
@@ -92,6 +98,7 @@ class NodeStore implements Store {
     this.#parts.keyScanner.runIteration();
     this.#parts.replacedRows.runIteration();
     this.#parts.indexFiles.reader.runIteration();
+    this.#arena.borrowedBytesMax = Math.floor(this.#cacheBytesMax * BORROWED_SHARE_MAX);
     flusher.flushIfLarge();
     writes.runIteration();
   }

@@ -12,13 +12,13 @@ import type { SegmentFile } from "./indexes/segment-file.ts";
 import type { KeyCursor, KeyRange } from "./key-range.ts";
 import type { KeyObserver, MissObserver, RowObserver } from "./observers.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
-import type { Row, RowKind, RowMetadata } from "./row.ts";
+import type { Row, RowKind, RowMetadata, StagedPages } from "./row.ts";
 import type { KeyspaceSize } from "./size/keyspace-size.ts";
 import type { StoreStats } from "./stats.ts";
 
 export type { KeyObserver, MissObserver, RowObserver } from "./observers.ts";
 export type { StoreOptions } from "./options.ts";
-export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
+export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata, type StagedPages } from "./row.ts";
 export type { StoreStats } from "./stats.ts";
 
 export interface RowKey {
@@ -232,6 +232,7 @@ export interface Keyspace {
   bufferAt(address: number): ArrayBufferLike | undefined;
   /** Writes a page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
+  stagePages?(slot: Slot): StagedPages<Uint8Array>;
   /**
    * Records that the earliest field expiry of a hash changed from `beforeMs` to `afterMs`, where 0 means none. The
    * change is flushed with the rows of the same command. `Store.findExpired` sees it at once, except while that flush

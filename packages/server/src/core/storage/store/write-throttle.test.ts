@@ -45,3 +45,19 @@ test("a quick flush between slow ones does not cause a pause", () => {
 test("the memtable keeps room for committed entries while a flush hangs", () => {
   expect(writeDuringFlushes([500, 600_000]).flushes).toBe(2);
 });
+
+test.each([
+  ["writes go on while the row cache holds a flush that is larger than the memtable", 64, false],
+  ["writes wait for such a flush if the row cache is too small", 4, true],
+])("%s", (_, cacheFlushes, isFull) => {
+  const world = new World();
+  const options = { flushBytes: FLUSH_BYTES, memtableBytesMax: 3 * FLUSH_BYTES, throttlesWrites: true };
+  const store = world.open(cacheFlushes * FLUSH_BYTES, undefined, options);
+  const keyspace = makeKeyspace(world);
+  put(keyspace, 1, Object.fromEntries(Array.from({ length: 4_000 }, (_, key) => [key, VALUE])));
+  const { memtableBytes, cacheBytes } = store;
+  expect(store.full).toBe(true);
+  store.runIteration();
+  expect([store.stats.flushes, store.full, store.writeAllowanceBytes <= 0]).toEqual([0, isFull, isFull]);
+  expect(store.memtableBytes + store.cacheBytes).toBe(memtableBytes + cacheBytes);
+});

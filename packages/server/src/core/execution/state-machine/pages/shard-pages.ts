@@ -18,7 +18,7 @@ import {
   type PageEdit,
   type UnlinkedPage,
 } from "../../../storage/btree/index.ts";
-import type { Keyspace, RowToFetch } from "../../../storage/store/index.ts";
+import type { Keyspace, RowToFetch, StagedPages } from "../../../storage/store/index.ts";
 import type { WorkMeter } from "../../admission/index.ts";
 import type { CollectionPages } from "../../commands/index.ts";
 import { type SlotOwnership } from "../moves/ownership.ts";
@@ -59,6 +59,7 @@ export type CommandKeyspace = Pick<
   | "delete"
   | "page"
   | "putPage"
+  | "stagePages"
   | "editRowInPlace"
   | "editPageInPlace"
   | "lastAddress"
@@ -281,6 +282,23 @@ export class ShardPages implements CollectionPages {
     this.#recent.forget();
     this.#keyspace.putPage(slot, this.#pageName(valueId, page), bytes);
     this.markIdUsed(valueId);
+  }
+
+  stagePages(slot: Slot, valueId: number): StagedPages<number> | undefined {
+    const staged = this.#keyspace.stagePages?.(slot);
+    if (staged === undefined) return undefined;
+    return {
+      add: (page, bytes) => {
+        this.meter.add(bytes.length);
+        staged.add(this.#pageName(valueId, page), bytes);
+      },
+      commit: () => {
+        this.#budget.beforeWrite();
+        this.#recent.forget();
+        staged.commit();
+        this.markIdUsed(valueId);
+      },
+    };
   }
 
   onElementView(): void {

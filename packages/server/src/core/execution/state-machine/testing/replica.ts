@@ -38,6 +38,8 @@ export const SLOT: Slot = slot(3);
 export class Entries {
   readonly all: Entry[] = [];
   logTimeMs = 1_000;
+  /** The slot of the commands of `add`. */
+  slot: Slot = SLOT;
 
   /** Later entries are applied at this level. */
   raise(level: number = LEVEL_NEWEST): this {
@@ -49,7 +51,7 @@ export class Entries {
     return this.#add((encoder) => {
       for (const line of lines) {
         const [opcode, args] = parse(line);
-        encoder.add(opcode, SLOT, undefined, args);
+        encoder.add(opcode, this.slot, undefined, args);
       }
     });
   }
@@ -259,16 +261,16 @@ export class Replica {
     return all.find((entry) => entry.index > this.machine.applied.index);
   }
 
-  read(line: string): string {
+  read(line: string, at: Slot = SLOT): string {
     const [opcode, args] = parse(line);
-    return this.#read(commandByOpcode(opcode) as CommandSpec, args);
+    return this.#read(commandByOpcode(opcode) as CommandSpec, args, at);
   }
 
-  #read(spec: CommandSpec, args: readonly Uint8Array[]): string {
+  #read(spec: CommandSpec, args: readonly Uint8Array[], at: Slot = SLOT): string {
     const pins: Pins[] = [];
     let restarts: RestartTracker | undefined;
     for (;;) {
-      const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1, undefined, restarts);
+      const reply = this.machine.reads.run(spec, at, args, 0, Number.POSITIVE_INFINITY, 1, undefined, restarts);
       if (typeof reply !== "symbol") {
         for (const each of pins) each.release();
         return this.#give(reply);

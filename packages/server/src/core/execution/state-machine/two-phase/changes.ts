@@ -47,7 +47,7 @@ import {
   writeList,
   writeOptional,
   writeOptionalBlock,
-  writePage,
+  writePages,
   writeSlotKey,
 } from "./wire.ts";
 
@@ -138,7 +138,7 @@ function readRow(input: ByteReader): RowChange {
 function writeValue(out: ByteWriter, { slot, valueId, pages, unlinked }: ValueChange): void {
   out.u32(slot);
   out.u64(valueId);
-  writeList(out, pages, writePage);
+  writePages(out, pages);
   writeList(out, unlinked, (_, { page, mayHaveLinks, hasOverflowPages }) => {
     out.u32(page);
     writeFlag(out, mayHaveLinks);

@@ -15,7 +15,7 @@ import {
   writeFlag,
   writeList,
   writeOptionalBlock,
-  writePage,
+  writePages,
   writeSlotKey,
 } from "./wire.ts";
 
@@ -116,7 +116,7 @@ export const FETCH_REPLY_CODEC: Codec<FetchReply> = codec<FetchReply>(
     writeList(out, scripts, writeOptionalBlock);
     writeList(out, keys, (_, { row, pages }) => {
       writeFetchedRow(out, row);
-      writeList(out, pages, writePage);
+      writePages(out, pages);
     });
   },
   (input) => ({

@@ -104,9 +104,16 @@ export const readOptionalBlock = (input: ByteReader): Uint8Array | null => (read
 /** A B+tree page with its number. The bytes are null for a page that does not exist, or that is deleted. */
 export type NumberedPage = readonly [number: number, bytes: Uint8Array | null];
 
-export function writePage(out: ByteWriter, [number, bytes]: NumberedPage): void {
-  out.u32(number);
-  writeOptionalBlock(out, bytes);
+/** The number, the flag and the length of a page. */
+const PAGE_FIELDS_BYTES = 9;
+
+export function writePages(out: ByteWriter, pages: readonly NumberedPage[]): void {
+  // The buffer grows once, because doubling it would copy a large value again.
+  out.rewind(out.skip(pages.reduce((sum, [, bytes]) => sum + PAGE_FIELDS_BYTES + (bytes?.length ?? 0), 0)));
+  writeList(out, pages, (_, [number, bytes]) => {
+    out.u32(number);
+    writeOptionalBlock(out, bytes);
+  });
 }
 
 export const readPage = (input: ByteReader): NumberedPage => [input.u32(), readOptionalBlock(input)];

@@ -39,12 +39,11 @@ export class Block implements BlockMemory {
   /** True if replies, which are sent later, may reference the block's memory. */
   isShared = false;
   /** The number of the flush that writes the block's rows, or 0 if they need no flush (see `RowArena`). */
-  readonly flushNumber: number;
-  /** Unlike the block's number, this is never reused. */
-  readonly serial: number;
+  flushNumber: number;
+  /** Unlike the block's number, this is never reused. The pool sets it. */
+  serial = 0;
 
-  constructor(words: Int32Array, flushNumber: number, serial: number) {
-    this.serial = serial;
+  constructor(words: Int32Array, flushNumber: number) {
     this.words = words;
     this.buffer = words.buffer;
     this.bytes = new Uint8Array(this.buffer);
@@ -113,11 +112,16 @@ export class BlockPool {
 
   /** Allocates a block and returns its number. */
   add(flushNumber: number): number {
+    return this.insert(new Block(this.takeMemory(this.blockWords), flushNumber));
+  }
+
+  /** Returns the number that the block gets. */
+  insert(block: Block): number {
     const number = this.#free.pop() ?? this.#blocks.length;
     assert(number < BLOCKS_MAX, "the arena stays within its address range");
-    const words = this.takeMemory(this.blockWords);
-    this.#memory[number] = words;
-    this.#blocks[number] = new Block(words, flushNumber, this.added);
+    this.#memory[number] = block.words;
+    this.#blocks[number] = block;
+    block.serial = this.added;
     this.added += 1;
     this.count += 1;
     return number;

@@ -6,6 +6,7 @@ import { BLOCK_WORDS, type Block, BlockPool, wordOf } from "./block-pool.ts";
 import { CpuCachePrefetcher } from "./cache-prefetcher.ts";
 import { Evictor } from "./evictor.ts";
 import { FrequencySketch } from "./frequency-sketch.ts";
+import type { FrozenRows, StaleExpiry } from "./frozen-rows.ts";
 import { growCapacity } from "./grow-capacity.ts";
 import { HAS_EXPIRY, REMOVED, USED } from "./key-entry.ts";
 import { KeyHash } from "./key-hash.ts";
@@ -46,24 +47,6 @@ export const ABSENT = 0;
 export const COLD = -1;
 /** Only the engine knows whether the key exists, because the in-memory index does not have all keys. */
 export const UNKNOWN = -2;
-
-/**
- * An outdated row of the *key expiry index*, which the next flush must delete. That index is a set of rows in the
- * engine that list keys by expiry time, for active expiry. It is unrelated to the in-memory `KeyIndex`.
- */
-export interface StaleExpiry {
-  readonly keyIndex: KeyIndex;
-  readonly slot: Slot;
-  /** The key's bytes as a latin1 string. */
-  readonly key: string;
-  readonly expiresAtMs: number;
-}
-
-/** The rows that a flush writes, as captured by `freeze`. */
-export interface FrozenRows {
-  readonly blocks: readonly Block[];
-  readonly staleExpiries: readonly StaleExpiry[];
-}
 
 /** Visits the row at word `at` of a block (`row-layout.ts`). */
 export type RowVisitor = (keyIndex: KeyIndex, block: Block, at: number) => void;
@@ -394,6 +377,13 @@ export class MemoryRows {
     if (oldAddress === COLD) assert(!this.#coldHasExpiry(keyIndex), "the expiry of an overwritten row is known");
     const entry = this.#setEntry(keyIndex, slot, address);
     table.words[entry] = (table.words[entry] as number) | USED;
+    return oldLength;
+  }
+
+  /** Like `put`, for a page whose row the memtable already has at `address` (`PageStage`). */
+  linkPage(pageIndex: KeyIndex, slot: number, address: number): number | undefined {
+    const oldLength = this.payloadLengthOf(pageIndex, this.find(pageIndex, slot));
+    this.#setEntry(pageIndex, slot, address);
     return oldLength;
   }
 

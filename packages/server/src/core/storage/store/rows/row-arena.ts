@@ -74,6 +74,13 @@ export class RowArena {
   readonly written: { rows: number; words: number } = { rows: 0, words: 0 };
   /** The highest value of `cacheBytes` after a cache block was added. */
   cacheBytesPeak = 0;
+  /**
+   * One large command can overfill the memtable, and all writes of the node would then wait for its long flush. What a
+   * flush freezes beyond `frozenBytesMax` therefore counts as cache, up to `borrowedBytesMax`, and evicts other rows.
+   */
+  frozenBytesMax: number = Number.POSITIVE_INFINITY;
+  borrowedBytesMax = 0;
+  #borrowedBytes = 0;
 
   constructor(blocks: BlockPool) {
     this.#blocks = blocks;
@@ -81,9 +88,9 @@ export class RowArena {
     this.externalBytesMin = Math.max(1_024, blocks.blockWords * 4 * EXTERNAL_SHARE);
   }
 
-  /** The size of the rows that are not durable in the engine. */
+  /** The size of the rows that are not durable in the engine, without the part that counts as cache. */
   get unflushedBytes(): number {
-    return this.#activeBytes + this.#frozenBytes;
+    return this.#activeBytes + this.#frozenBytes - this.#borrowedBytes;
   }
 
   /** The size of the rows that no flush has frozen yet. */
@@ -91,10 +98,11 @@ export class RowArena {
     return this.#activeBytes;
   }
 
-  /** The size of all flushed blocks and of their external payloads. */
+  /** The size of all flushed blocks and of their external payloads, and what the flush in flight has borrowed. */
   get cacheBytes(): number {
     const blocks = this.#blocks.count - this.#activeBlocks - this.#frozenBlocks;
-    return blocks * this.blockWords * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
+    const externalBytes = this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
+    return blocks * this.blockWords * 4 + externalBytes + this.#borrowedBytes;
   }
 
   /** The size of a block in words. */
@@ -203,6 +211,21 @@ export class RowArena {
     return addressOf(number, at);
   }
 
+  /** Takes over the memtable of an arena that is not used again, and returns the new numbers of its blocks. */
+  adopt(other: RowArena): number[] {
+    this.changeCount += 1;
+    this.activeRows += other.activeRows;
+    this.activeWrites += other.activeWrites;
+    this.#activeBlocks += other.#activeBlocks;
+    this.#activeBytes += other.#activeBytes;
+    this.#activeExternalBytes += other.#activeExternalBytes;
+    this.#externalBytes += other.#externalBytes;
+    return other.freeze().map((block) => {
+      block.flushNumber = this.nextFlushNumber;
+      return this.#blocks.insert(block);
+    });
+  }
+
   /** Accounts for bytes outside the arena that the next flush has to write. */
   countUnflushed(bytes: number): void {
     this.#activeBytes += bytes;
@@ -303,6 +326,7 @@ export class RowArena {
     this.nextFlushNumber += 1;
     this.#openBlocks.memtable = -1;
     this.#frozenBytes = this.#activeBytes;
+    this.#borrowedBytes = Math.min(Math.max(0, this.#frozenBytes - this.frozenBytesMax), this.borrowedBytesMax);
     this.#frozenExternalBytes = this.#activeExternalBytes;
     this.#frozenBlocks = this.#activeBlocks;
     this.activeRows = 0;
@@ -318,6 +342,7 @@ export class RowArena {
     this.changeCount += 1;
     this.#durableFlush = this.nextFlushNumber - 1;
     this.#frozenBytes = 0;
+    this.#borrowedBytes = 0;
     this.#frozenExternalBytes = 0;
     this.#frozenBlocks = 0;
     for (const { block, number } of this.#supersededExternal) this.#dropExternal(block, number);

@@ -1,19 +1,28 @@
-import { rulesAt, type Slot } from "../../../../base/index.ts";
-import { idOf, markIdUnshared, pagesBelow, topPagesOf, withId } from "../../../../storage/btree/index.ts";
+import { rulesAt, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
+import { abortCommand, idOf, markIdUnshared, pagesBelow, topPagesOf, withId } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../../../storage/store/index.ts";
+import { slotFor } from "../../machinery/arguments/slots.ts";
+import { type PageWrites, putPages, stagePages } from "../../machinery/runtime/page-writes.ts";
+import { alwaysInSteps, beforeCommit, type StepFields, stepElementsOf } from "../../machinery/runtime/steps.ts";
+import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import type { CommandContext } from "../../types.ts";
+import type { Location, StoredValue } from "../../value-types/stored-type.ts";
+
+type PageReader = (page: number) => Uint8Array | undefined;
+type AllPages = Map<number, Uint8Array> | undefined;
 
 /**
  * Reads every page of a value. Returns undefined if `read` does so for any page, but only after trying all pages that
  * can be reached, so that the missing ones are fetched together.
  */
-export function allPages(
-  payload: Uint8Array,
-  read: (page: number) => Uint8Array | undefined,
-): Map<number, Uint8Array> | undefined {
+export const allPages = (payload: Uint8Array, read: PageReader): AllPages =>
+  runToEnd(allPagesInSteps(payload, read, Number.POSITIVE_INFINITY));
+
+function* allPagesInSteps(payload: Uint8Array, read: PageReader, stepPages: number): Steps<AllPages> {
   const pages = new Map<number, Uint8Array>();
   let isComplete = true;
-  for (const unread = topPagesOf(payload); unread.length > 0; ) {
+  for (let [unread, visits] = [topPagesOf(payload), 1]; unread.length > 0; visits += 1) {
+    if (visits % stepPages === 0) yield;
     const { page, mayHaveLinks, hasOverflowPages } = unread.pop() as (typeof unread)[number];
     if (pages.has(page)) continue;
     const bytes = read(page);
@@ -26,22 +35,50 @@ export function allPages(
   return isComplete ? pages : undefined;
 }
 
-/**
- * Copies the pages of the row's value into slot `to` under a new value id, and returns the head row of the copy. If
- * this returns undefined, the handler must abort. This is the command's first write, so the caller must
- * already have looked up all other rows.
- */
-export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
+/** The copy of a value, of which nothing is written yet. */
+interface ValueCopy {
+  readonly row: Row;
+  readonly writes: PageWrites | undefined;
+}
+
+/** Prepares a copy of the row's value in slot `to`, under a new value id. This charges the command, and may abort it. */
+export function* prepareCopy(context: CommandContext, from: Slot, row: Row, to: Slot): Steps<ValueCopy> {
   const id = row.kind === RowKind.string ? 0 : idOf(row.payload);
-  if (id === 0) return row;
-  const pages = allPages(row.payload, (page) => context.pages.page(from, id, page));
-  if (pages === undefined) return undefined;
+  if (id === 0) return { row, writes: undefined };
+  const read = (page: number): Uint8Array | undefined => context.pages.page(from, id, page);
+  const pages = (yield* allPagesInSteps(row.payload, read, stepElementsOf(context))) ?? abortCommand();
   let bytes = 0;
   for (const page of pages.values()) bytes += page.length;
-  if (!context.charge(bytes)) return undefined;
-  const copy = context.pages.allocateValueId();
-  for (const [page, found] of pages) context.pages.putPage(to, copy, page, found);
-  const payload = withId(row.payload, copy);
+  if (!context.charge(bytes)) abortCommand();
+  const writes = { slot: to, valueId: context.pages.allocateValueId(), pages, staged: undefined };
+  const payload = withId(row.payload, writes.valueId);
   if (rulesAt(context.level).hasUnsharedValueIds) markIdUnshared(payload, false);
-  return newRow(row.kind, row.expiresAtMs, row.version, payload);
+  if (context.slices !== undefined) yield* stagePages(context.pages, writes);
+  return { row: newRow(row.kind, row.expiresAtMs, row.version, payload), writes };
 }
+
+/** Writes the pages of a copy, and returns its head row. All lookups of the command must have succeeded. */
+export function writeCopy(context: CommandContext, { row, writes }: ValueCopy): Row {
+  if (writes !== undefined) putPages(context.pages, writes);
+  return row;
+}
+
+/**
+ * Copies the pages of a value for the key `to`, and returns the row for that key. The caller must already have looked up
+ * both keys, and must write them without another pause.
+ */
+export function* copyValue({ context, slot, key, row }: StoredValue, to: Location): Steps<Row> {
+  const copy = yield* prepareCopy(context, slotFor(slot, key), row, slotFor(to.slot, to.key));
+  beforeCommit(context, slot, key);
+  beforeCommit(context, to.slot, to.key);
+  return rowFor(context, to, writeCopy(context, copy));
+}
+
+/** Returns the row with which this command stores a value under another key. */
+export const rowFor = (context: CommandContext, { slot, key }: Location, { kind, expiresAtMs, payload }: Row): Row =>
+  pagedIfLarge(context, slot, key, newRow(kind, expiresAtMs, context.version, payload));
+
+/** Returns the fields for the declaration of a command that calls `copyValue`. */
+export const copying = (
+  inSteps: Parameters<typeof alwaysInSteps>[0],
+): StepFields & { readonly pausesInTransaction: true } => ({ ...alwaysInSteps(inSteps), pausesInTransaction: true });

@@ -5,7 +5,7 @@
  * has the details.
  */
 
-import { rulesAt, type Slot } from "../../../../base/index.ts";
+import { rulesAt, runToEnd, type Slot } from "../../../../base/index.ts";
 import {
   abortCommand,
   CLAIM_PAGE,
@@ -25,7 +25,7 @@ import {
 } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../../../storage/store/index.ts";
 import type { CommandContext } from "../../types.ts";
-import { allPages, copyValue } from "./copy.ts";
+import { allPages, prepareCopy, writeCopy } from "./copy.ts";
 
 /** A collection as it was before the command. */
 interface Original {
@@ -81,7 +81,7 @@ export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, 
     return row;
   const isClaimable = mayClaim(context, slot, row.payload);
   if (isClaimable === undefined) return undefined;
-  if (!isClaimable) return copyValue(context, slot, row, slot);
+  if (!isClaimable) return writeCopy(context, runToEnd(prepareCopy(context, slot, row, slot)));
   context.pages.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimPageOf(key));
   const payload = withNextPage(row.payload, FIRST_UNSHARED_PAGE);
   markIdUnshared(payload, true);

@@ -1,15 +1,11 @@
-import { DATABASES, databaseOf } from "../../../../base/index.ts";
+import { DATABASES, databaseOf, type Slot, type Steps } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
-import { newRow } from "../../../../storage/store/index.ts";
 import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
-import { slotFor } from "../../machinery/arguments/slots.ts";
 import { moves } from "../../machinery/events/key-rules.ts";
 import { err, NOT_AN_INTEGER } from "../../machinery/replies/errors.ts";
-import { orAbort } from "../../machinery/runtime/abort.ts";
-import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
-import { type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
-import { copyValue } from "../collections/copy.ts";
+import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
+import { copying, copyValue } from "../collections/copy.ts";
 
 export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
 const OUT_OF_RANGE = err("DB index is out of range");
@@ -19,6 +15,20 @@ export function databaseNamed(arg: Uint8Array): number | Reply {
   const number = parseInt64(arg);
   if (number === undefined) return NOT_AN_INTEGER;
   return number < 0n || number >= DATABASES ? OUT_OF_RANGE : Number(number);
+}
+
+function* move(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Steps<Reply> {
+  const key = args[0] as Uint8Array;
+  const to = context.slotIn(databaseNamed(args[1] as Uint8Array) as number, slot);
+  if (databaseOf(to) === databaseOf(slot)) return SAME_OBJECTS;
+  const row = context.get(slot, key);
+  const target = context.metadata(to, key);
+  if (row === undefined || target === undefined) abortCommand();
+  if (row === null || target !== null) return ZERO;
+  // A collection's pages are stored under its database, so they have to be copied.
+  context.put(to, key, yield* copyValue({ context, slot, key, row }, { slot: to, key }));
+  context.delete(slot, key);
+  return ONE;
 }
 
 export const databaseCommands: readonly CommandSpec[] = defineCommands("generic", [
@@ -41,23 +51,6 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       const database = databaseNamed(args[1] as Uint8Array);
       return typeof database === "number" ? undefined : database;
     },
-    run(context, slot, args) {
-      const key = args[0] as Uint8Array;
-      const to = context.slotIn(databaseNamed(args[1] as Uint8Array) as number, slot);
-      if (databaseOf(to) === databaseOf(slot)) return SAME_OBJECTS;
-      const row = context.get(slot, key);
-      const target = context.metadata(to, key);
-      if (row === undefined || target === undefined) abortCommand();
-      if (row === null || target !== null) return ZERO;
-      // A collection's pages are stored under its database, so they have to be copied.
-      const moved = orAbort(copyValue(context, slotFor(slot, key), row, slotFor(to, key)));
-      context.put(
-        to,
-        key,
-        pagedIfLarge(context, to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload)),
-      );
-      context.delete(slot, key);
-      return ONE;
-    },
+    ...copying(move),
   },
 ]);

@@ -1,6 +1,5 @@
-import { bytesEqual, databaseOf, type Slot } from "../../../../base/index.ts";
+import { bytesEqual, databaseOf, type Slot, type Steps } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
-import { newRow } from "../../../../storage/store/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { slotFor } from "../../machinery/arguments/slots.ts";
 import { moves, replaces } from "../../machinery/events/key-rules.ts";
@@ -9,7 +8,6 @@ import { READS_NO_VALUE } from "../../machinery/limits/costs.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
-import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { MULTI_SHARD, SUM } from "../../machinery/spec/tips.ts";
 import {
@@ -25,7 +23,7 @@ import {
 } from "../../types.ts";
 import type { Location, StoredValue } from "../../value-types/stored-type.ts";
 import { storedTypeOf } from "../../value-types/table.ts";
-import { copyValue } from "../collections/copy.ts";
+import { copying, copyValue, rowFor } from "../collections/copy.ts";
 import { haveSameSeeds } from "../collections/rehash.ts";
 import { moveValue } from "../collections/unshared-id.ts";
 import { databaseNamed, SAME_OBJECTS } from "./databases.ts";
@@ -80,7 +78,7 @@ function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8
 /**
  * Renames a key and keeps its TTL. With `onlyNew` (RENAMENX), the reply is 0 if the new name is taken and 1 otherwise.
  */
-function rename(context: CommandContext, slot: Slot, args: readonly Uint8Array[], onlyNew: boolean): Reply {
+function* rename(context: CommandContext, slot: Slot, args: readonly Uint8Array[], onlyNew: boolean): Steps<Reply> {
   const from = args[0] as Uint8Array;
   const to = args[1] as Uint8Array;
   const row = context.get(slot, from);
@@ -90,20 +88,19 @@ function rename(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   if (onlyNew && target !== null) return ZERO;
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
-    if (copyRehashed({ context, slot, key: from, row }, { slot, key: to })) {
+    const source = { context, slot, key: from, row };
+    const destination = { slot, key: to };
+    if (copyRehashed(source, destination)) {
       context.delete(slot, from);
       return onlyNew ? ONE : OK;
     }
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
-    const moved = orAbort(
-      before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after),
-    );
+    const moved =
+      before === after
+        ? rowFor(context, destination, orAbort(moveValue(context, before, from, row)))
+        : yield* copyValue(source, destination);
     context.change([
-      {
-        slot,
-        key: to,
-        row: pagedIfLarge(context, slot, to, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload)),
-      },
+      { slot, key: to, row: moved },
       { slot, key: from, row: null },
     ]);
   }
@@ -133,6 +130,23 @@ function copyOptions(args: readonly Uint8Array[]): CopyOptions | Reply {
     } else return SYNTAX_ERROR;
   }
   return typeof database === "object" ? database : { replaces, database };
+}
+
+function* copy(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Steps<Reply> {
+  const from = args[0] as Uint8Array;
+  const to = args[1] as Uint8Array;
+  const row = context.get(slot, from);
+  const options = copyOptions(args);
+  if ("type" in options) return options;
+  const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
+  const target = context.metadata(at, to);
+  if (row === undefined || target === undefined) abortCommand();
+  if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
+  if (row === null || (target !== null && !options.replaces)) return ZERO;
+  const source = { context, slot, key: from, row };
+  const destination = { slot: at, key: to };
+  if (!copyRehashed(source, destination)) context.put(at, to, yield* copyValue(source, destination));
+  return ONE;
 }
 
 /** Commands on keys of any type. */
@@ -238,7 +252,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     syntax: "RENAME key newkey",
     summary: "Renames a key. An existing key with the new name is overwritten.",
     since: "1.0.0",
-    complexity: "O(1) within a slot, and otherwise O(N) for a value of N bytes",
+    complexity: "O(1) if both names have the same hash tag, and otherwise O(N) for a value of N bytes",
     duration: "long",
     opcode: 76,
     level: 1,
@@ -249,14 +263,14 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     replies: ["simple"],
     events: moves("rename_from", "rename_to"),
     cost: { values: ONE_KEY },
-    run: (context, slot, args) => rename(context, slot, args, false),
+    ...copying((context, slot, args) => rename(context, slot, args, false)),
   },
   {
     name: "renamenx",
     syntax: "RENAMENX key newkey",
     summary: "Renames a key, but only if the new name is unused.",
     since: "1.0.0",
-    complexity: "O(1) within a slot, and otherwise O(N) for a value of N bytes",
+    complexity: "O(1) if both names have the same hash tag, and otherwise O(N) for a value of N bytes",
     duration: "long",
     opcode: 77,
     level: 1,
@@ -267,7 +281,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     replies: ["integer"],
     events: moves("rename_from", "rename_to"),
     cost: { values: ONE_KEY },
-    run: (context, slot, args) => rename(context, slot, args, true),
+    ...copying((context, slot, args) => rename(context, slot, args, true)),
   },
   {
     name: "copy",
@@ -289,25 +303,6 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       const options = copyOptions(args);
       return "type" in options ? options : undefined;
     },
-    run(context, slot, args) {
-      const from = args[0] as Uint8Array;
-      const to = args[1] as Uint8Array;
-      const row = context.get(slot, from);
-      const options = copyOptions(args);
-      if ("type" in options) return options;
-      const at = options.database === undefined ? slot : context.slotIn(options.database, slot);
-      const target = context.metadata(at, to);
-      if (row === undefined || target === undefined) abortCommand();
-      if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
-      if (row === null || (target !== null && !options.replaces)) return ZERO;
-      if (copyRehashed({ context, slot, key: from, row }, { slot: at, key: to })) return ONE;
-      const copy = orAbort(copyValue(context, slotFor(slot, from), row, slotFor(at, to)));
-      context.put(
-        at,
-        to,
-        pagedIfLarge(context, at, to, newRow(copy.kind, copy.expiresAtMs, context.version, copy.payload)),
-      );
-      return ONE;
-    },
+    ...copying(copy),
   },
 ]);

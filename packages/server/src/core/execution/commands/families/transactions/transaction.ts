@@ -27,8 +27,11 @@ import {
   type CommandSpec,
   NIL_ARRAY,
   NO_KEYS,
+  type QueuedCommand,
   type Reply,
+  type RunResult,
   type TransactionProgress,
+  type TransactionSlices,
 } from "../../types.ts";
 import { ROUND_REPLIES_BYTES_MAX, ROUND_REPLIES_TOO_LARGE, roundLimitError, runBounded } from "./bounded-commands.ts";
 import { isUnchanged, watch } from "./watch.ts";
@@ -196,28 +199,27 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction, writ
       isComplete: areWatchedUnchanged === true,
       next: undefined,
       remaining: transaction.commands[Symbol.iterator](),
+      preparation: undefined,
     };
   }
   const { rows, items, remaining } = progress;
   // On the coordinator, SWAPDB can run inside the transaction, so each command must look up its database again.
   const ownDatabase = context.databases === undefined ? undefined : selectedDatabase(context, slot);
   for (progress.next ??= remaining.next(); progress.next.done !== true; progress.next = remaining.next()) {
-    if (slices?.shouldSuspend(rows.workLeft) === true) {
-      slices.progress = progress;
-      abortCommand();
-    }
+    const isResumed = slices?.steps !== undefined;
+    if (!isResumed && slices?.shouldSuspend(rows.workLeft) === true) pause(slices, progress);
     const command = progress.next.value;
     const { spec, args, database } = command;
     assert(spec.run !== undefined, "every queued command has a handler");
-    if (!rows.charge(fixedWorkOf(args, context.level))) abortCommand();
+    if (!isResumed && !rows.charge(fixedWorkOf(args, context.level))) abortCommand();
     const commandDatabase = database ?? ownDatabase;
     const commandSlot = commandDatabase === undefined ? slot : rows.slotIn(commandDatabase, slot);
-    rows.pages.beginCommand?.();
+    if (!isResumed) rows.pages.beginCommand?.();
     rows.countsLookups = !spec.flags.includes("write");
     const reply =
       command.isBounded === true
         ? runBounded(context, progress, commandSlot, command)
-        : runCommand(spec, rows, commandSlot, args, rows.missCount);
+        : runQueued(slices, progress, commandSlot, command);
     // The command's writes are charged too, and may have exceeded the work limit.
     if (!rows.charge(0)) abortCommand();
     if (reply === undefined) return progress.isComplete ? roundLimitError(spec) : abortCommand();
@@ -227,7 +229,36 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction, writ
     if (error !== undefined) return error;
     items.push(reply);
   }
-  if (!progress.isComplete || slices?.mayCommit(rows.changes) === false) abortCommand();
+  if (!progress.isComplete) abortCommand();
+  if (slices !== undefined) prepareCommit(slices, progress);
   rows.commit();
   return { type: "array", items };
+}
+
+function pause(slices: TransactionSlices, progress: TransactionProgress): never {
+  slices.progress = progress;
+  abortCommand();
+}
+
+/** Starts or continues one command of a transaction. */
+function runQueued(
+  slices: TransactionSlices | undefined,
+  progress: TransactionProgress,
+  slot: Slot,
+  { spec, args }: QueuedCommand,
+): RunResult {
+  const { rows } = progress;
+  rows.slices = spec.pausesInTransaction === true ? slices : undefined;
+  const reply = runCommand(spec, rows, slot, args, rows.missCount);
+  rows.slices = undefined;
+  if (slices?.isSuspended === true) pause(slices, progress);
+  if (slices !== undefined) slices.steps = undefined;
+  return reply;
+}
+
+/** Aborts the transaction if it pauses again, or if rows that it replaces have been evicted. */
+function prepareCommit(slices: TransactionSlices, progress: TransactionProgress): void {
+  progress.preparation ??= progress.rows.prepareCommit();
+  while (progress.preparation?.next().done === false) if (slices.shouldSuspendAfterStep()) pause(slices, progress);
+  if (!slices.mayCommit(progress.rows.changes)) abortCommand();
 }

@@ -1,17 +1,16 @@
-import { type Paging, rulesAt, type Slot } from "../../../../base/index.ts";
+import { type Paging, rulesAt, type Slot, type Steps } from "../../../../base/index.ts";
 import { idOf, type PageEdit, type UnlinkedPage, unsharedIdOf } from "../../../../storage/btree/index.ts";
 import { RowKind } from "../../../../storage/store/index.ts";
 import type { CollectionPages, CommandContext, RowChange } from "../../types.ts";
 import { slotFor } from "../arguments/slots.ts";
+import { type PageWrites, putPages, stagePages } from "./page-writes.ts";
 
 /** A command on one element reads fewer pages than this, and the fixed charge of a command covers them. */
 const FREE_READS_PER_COMMAND = 32;
 /** The work of each further read of a buffered page, which is that of reading a stored page again. */
 const BUFFERED_READ_WORK_BYTES = 512;
 
-interface ChangedValue {
-  readonly slot: Slot;
-  /** A page that is null has been deleted. */
+interface ChangedValue extends PageWrites {
   readonly pages: Map<number, Uint8Array | null>;
   readonly unlinked: UnlinkedPage[];
   /** Another changed value with the same id, in another slot. */
@@ -114,7 +113,8 @@ export class OverlayPages implements CollectionPages {
   #findOrAdd(slot: Slot, valueId: number): ChangedValue {
     let changed = this.#find(slot, valueId);
     if (changed === undefined) {
-      changed = { slot, pages: new Map(), unlinked: [], next: this.#changed.get(valueId), isCommitted: false };
+      const next = this.#changed.get(valueId);
+      changed = { slot, valueId, pages: new Map(), staged: undefined, unlinked: [], next, isCommitted: false };
       this.#changed.set(valueId, changed);
     }
     return changed;
@@ -128,6 +128,20 @@ export class OverlayPages implements CollectionPages {
     return this.#base.pages.random();
   }
 
+  #changedValueOf({ slot, key, row }: RowChange): ChangedValue | undefined {
+    if (row === null || row.kind === RowKind.string) return undefined;
+    const id = this.#isBySlot ? unsharedIdOf(row.payload) : idOf(row.payload);
+    return this.#changed.has(id) ? this.#find(slotFor(slot, key), id) : undefined;
+  }
+
+  /** Makes `commit` with the same changes cheaper. No page may change in between. */
+  *stage(changes: readonly RowChange[]): Steps {
+    for (const change of changes) {
+      const changed = this.#changedValueOf(change);
+      if (changed !== undefined && changed.staged === undefined) yield* stagePages(this.#base.pages, changed);
+    }
+  }
+
   /**
    * Writes the buffered pages of the values that these rows hold. Any other value with buffered pages has been deleted
    * by the transaction. Its new pages are simply dropped, and its stored pages are freed with its stored head row.
@@ -135,14 +149,12 @@ export class OverlayPages implements CollectionPages {
   commit(changes: readonly RowChange[]): void {
     if (this.#changed.size === 0) return;
     const { pages: base } = this.#base;
-    for (const { slot, key, row } of changes) {
-      if (row === null || row.kind === RowKind.string) continue;
-      const id = this.#isBySlot ? unsharedIdOf(row.payload) : idOf(row.payload);
-      const changed = this.#changed.has(id) ? this.#find(slotFor(slot, key), id) : undefined;
+    for (const change of changes) {
+      const changed = this.#changedValueOf(change);
       if (changed === undefined || changed.isCommitted) continue;
       changed.isCommitted = true;
-      for (const [page, bytes] of changed.pages) base.putPage(changed.slot, id, page, bytes);
-      base.unlink(changed.slot, id, changed.unlinked);
+      putPages(base, changed);
+      base.unlink(changed.slot, changed.valueId, changed.unlinked);
     }
   }
 }

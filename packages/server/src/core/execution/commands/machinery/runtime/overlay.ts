@@ -7,17 +7,26 @@ import {
   mapKeyOf,
   rulesAt,
   type Slot,
+  type Steps,
   smallCopy,
 } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, type RowMetadata, type ScannedKey } from "../../../../storage/store/index.ts";
-import type { CommandContext, PopObserver, RowChange, Scripts, TransactionRows } from "../../types.ts";
+import type {
+  CommandContext,
+  PopObserver,
+  RowChange,
+  Scripts,
+  TransactionRows,
+  TransactionSlices,
+} from "../../types.ts";
 import { slotFor } from "../arguments/slots.ts";
 import type { EventRecorder, Presence } from "../events/types.ts";
 import { EMPTY_LAST_PAGE, type KeyPage, LISTED_KEY_WORK_BYTES, pageAfterWrites } from "./key-page.ts";
 import { OverlayChanges } from "./overlay-changes.ts";
 import { OverlayDatabases } from "./overlay-databases.ts";
 import { OverlayPages } from "./overlay-pages.ts";
+import { stepBytesOf } from "./page-writes.ts";
 
 /**
  * Shorter payloads are always copied. That is faster than inspecting their `buffer`, which V8 would first have to
@@ -59,6 +68,7 @@ export class Overlay implements TransactionRows {
   /** The memory that the command has been charged for the buffered rows. */
   #chargedBytes = 0;
   countsLookups = false;
+  slices: TransactionSlices | undefined = undefined;
   #hits = 0;
   #misses = 0;
 
@@ -327,6 +337,10 @@ export class Overlay implements TransactionRows {
 
   get changes(): Iterable<RowChange> {
     return this.#changes.toArray();
+  }
+
+  prepareCommit(): Steps | undefined {
+    return this.pages.bytes > stepBytesOf(this.pages.paging) ? this.pages.stage(this.#changes.toArray()) : undefined;
   }
 
   commit(): void {

@@ -1,6 +1,6 @@
 import { type DatabaseSet, type GroupId, type Paging, type Slot } from "../../../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../../../storage/btree/index.ts";
-import type { Row, RowKind, RowMetadata, ScannedKey } from "../../../../storage/store/index.ts";
+import type { Row, RowKind, RowMetadata, ScannedKey, StagedPages } from "../../../../storage/store/index.ts";
 import type { Presence } from "../events/types.ts";
 import { type KeyPage } from "./key-page.ts";
 
@@ -164,6 +164,8 @@ export interface CollectionPages {
    * Writes a page, or deletes it if `bytes` is null. As with `RowAccess.put`, all lookups must have succeeded first.
    */
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void;
+  /** See `page-writes.ts`. Only a shard's store can stage pages. */
+  stagePages?(slot: Slot, valueId: number): StagedPages<number> | undefined;
   /** Works like `putPage`, for a small change to a page. */
   editPage(slot: Slot, valueId: number, edit: PageEdit): void;
   /** An overlay must be told when the next command of its transaction or script starts. */

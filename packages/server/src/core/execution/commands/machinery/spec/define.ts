@@ -35,6 +35,7 @@ export type ShardCommand = ClientCommand &
     | "cost"
     | "events"
     | "runsInSlices"
+    | "pausesInTransaction"
     | "keepsIdleTime"
     | "describesReplica"
   > & {
@@ -152,6 +153,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     run: fields.run,
     events: fields.events,
     runsInSlices: fields.runsInSlices,
+    pausesInTransaction: fields.pausesInTransaction,
     isOnCollection: fields.isOnCollection,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;
 }
