@@ -6,8 +6,8 @@ export interface KeyPattern {
   readonly suffix: string;
 }
 
-/** A queue has at most this many patterns. A job often has a second key, for example for its logs. */
-const PATTERNS_MAX = 4;
+/** A queue has at most this many patterns. BullMQ uses seven keys for a job, most of which do not exist. */
+const PATTERNS_MAX = 12;
 /** A pattern is dropped after this many rounds in a row in which none of its keys had to be read. */
 const FRUITLESS_ROUNDS_MAX = 4;
 

@@ -104,6 +104,20 @@ test.each<[string, string[], (shard: Shard) => string]>([
   expect(ahead.waits).toBeLessThan(JOBS / 15);
 });
 
+test("jobs with many keys, which end 100 pops later and add a job with the next id, rarely wait for the engine", () => {
+  const shard = new Shard([...JOB_HASHES, LIST]);
+  const others = ["lock", "dependencies", "unsuccessful", "logs", "processed", "failed"];
+  for (const id of upTo(JOBS)) {
+    if (id === JOBS / 2) shard.replica.waits = 0;
+    shard.write(takeWith(LPOP));
+    if (id < 100) continue;
+    shard.write(`del ${others.map((name) => `{ccg}job:${id - 100}:${name}`).join(" ")}`);
+    shard.write(`hset {ccg}job:${JOBS + id} runs 0`);
+  }
+  // The jobs that had been popped before their keys were known have ended by then.
+  expect(shard.replica.waits).toBeLessThan(JOBS / 30);
+});
+
 test("jobs that are fetched ahead count no access, and large ones are fetched only up to a few MiB", () => {
   const shard = new Shard([...jobs((id) => `{ccg}job:${id}`, 100_000), LIST]);
   for (const _ of upTo(60)) shard.write(takeWith(LPOP));

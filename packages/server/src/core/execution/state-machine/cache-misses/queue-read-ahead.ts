@@ -3,6 +3,7 @@ import type { Env } from "../../../env/index.ts";
 import type { MissObserver, RowToFetch } from "../../../storage/store/index.ts";
 import type { PopObserver, PoppedEnd, QueueEnd } from "../../commands/index.ts";
 import type { CommandState } from "../running/command-state.ts";
+import { CountedKeys } from "./counted-keys.ts";
 import { type KeyPattern, KeyPatterns, patternOf } from "./key-patterns.ts";
 import { ID_BYTES_MAX, QueueRows } from "./queue-rows.ts";
 import { readOnlyContextOf } from "./read-only-context.ts";
@@ -15,14 +16,20 @@ const BACKLOG_FRACTION_MIN = 1 / 16;
 const QUEUES_MAX = 64;
 /** Pops are no longer watched when this many have passed without a cache miss or a fetch ahead. */
 const IDLE_POPS = 4_096;
-/** A missing key is compared with this many of the last ids. A few matches are enough to learn a pattern. */
-const RECENT_IDS = 64;
+/**
+ * A missing key is compared with the last RECENT_IDS ids of each of these samples: all pops, every 8th and every 64th. A
+ * job may end a thousand pops after it began, and a few matches are enough to learn a pattern.
+ */
+const SAMPLE_STRIDES = [1, 8, 64] as const;
+const RECENT_IDS = 24;
 /** The ids are forgotten after this many cache misses without a pop. */
 const MISSES_PER_POP_MAX = 1_024;
 /** The windows of all queues together hold about this much. */
 const WINDOWS_BYTES: number = 8 * 1024 * 1024;
 /** A round fetches the queue's own pages in at most this many steps, and likewise the rows of the jobs. */
 const STEPS_MAX = 6;
+/** The keys of new jobs should not exist, so a fetch of them ends after this many bytes. */
+const NEW_KEYS_BYTES: number = 64 * 1024;
 
 class Queue {
   readonly end: QueueEnd;
@@ -33,6 +40,8 @@ class Queue {
   covered = 0;
   /** The number of its last pop among those of all queues. */
   lastPop = 0;
+  /** The number of ids that it has given out. */
+  ids = 0;
   /** The round in progress, which yields the rows to fetch. */
   round: Generator<RowToFetch[], void> | undefined;
   isFetching = false;
@@ -62,8 +71,12 @@ export class QueueReadAhead implements PopObserver, MissObserver {
   readonly #queues: Map<string, Queue> = new Map();
   /** The queues whose rounds can start or continue. */
   readonly #due: Set<Queue> = new Set();
-  /** A ring of the last ids, and of their queues. */
-  readonly #recent: { readonly id: string; readonly queue: Queue }[] = [];
+  /** The recent ids and their queues, in one ring for each of SAMPLE_STRIDES. */
+  readonly #recent: Map<number, { readonly id: string; readonly queue: Queue }> = new Map();
+  readonly #nextInRing: number[] = [];
+  readonly #countedKeys: CountedKeys = new CountedKeys();
+  /** The keys of new jobs that the next `run` fetches. */
+  #newKeys: RowToFetch[] | undefined;
   #pops = 0;
   #popsAtLastMiss = 0;
   #missesSincePop = 0;
@@ -77,10 +90,11 @@ export class QueueReadAhead implements PopObserver, MissObserver {
   onMiss(slot: Slot, key: string | undefined): void {
     this.#state.context.pops = this;
     this.#popsAtLastMiss = this.#pops;
-    if (key === undefined || this.#recent.length === 0) return;
+    if (key === undefined || this.#recent.size === 0) return;
+    this.#newKeys = this.#countedKeys.onMiss(slot, key) ?? this.#newKeys;
     this.#missesSincePop += 1;
-    if (this.#missesSincePop > MISSES_PER_POP_MAX) this.#recent.length = 0;
-    for (const { id, queue } of this.#recent) {
+    if (this.#missesSincePop > MISSES_PER_POP_MAX) this.#recent.clear();
+    for (const { id, queue } of this.#recent.values()) {
       const pattern = patternOf(databaseOf(slot), key, id);
       if (pattern === undefined || !queue.patterns.add(pattern, id)) continue;
       queue.covered = 0;
@@ -98,7 +112,11 @@ export class QueueReadAhead implements PopObserver, MissObserver {
     queue.covered = Math.max(0, queue.covered - 1);
     if (4 * queue.covered <= 3 * queue.window && queue.covered < countLeft) this.#due.add(queue);
     if (element.length === 0 || element.length > ID_BYTES_MAX) return;
-    if (this.#recent.push({ id: this.#env.latin1(element), queue }) > RECENT_IDS) this.#recent.shift();
+    // Each queue counts for itself, because queues that take turns could otherwise miss a sample for ever.
+    queue.ids += 1;
+    const sample = SAMPLE_STRIDES.findLastIndex((stride) => queue.ids % stride === 0);
+    const at = (this.#nextInRing[sample] = ((this.#nextInRing[sample] ?? 0) + 1) % RECENT_IDS);
+    this.#recent.set(sample * RECENT_IDS + at, { id: this.#env.latin1(element), queue });
   }
 
   #queueOf(slot: Slot, key: Uint8Array, end: PoppedEnd): Queue | undefined {
@@ -122,11 +140,12 @@ export class QueueReadAhead implements PopObserver, MissObserver {
     this.#state.context.pops = undefined;
     this.#queues.clear();
     this.#due.clear();
-    this.#recent.length = 0;
+    this.#recent.clear();
   }
 
   /** Starts or continues the rounds that are due. Call this between commands. */
   run(): void {
+    if (this.#newKeys !== undefined) this.#fetchNewKeys(this.#newKeys);
     if (this.#due.size === 0) return;
     const { keyspace, exceptions } = this.#state;
     const due = [...this.#due];
@@ -139,6 +158,11 @@ export class QueueReadAhead implements PopObserver, MissObserver {
         return this.#stopWatching();
       }
     }
+  }
+
+  #fetchNewKeys(rows: readonly RowToFetch[]): void {
+    this.#newKeys = undefined;
+    this.#state.keyspace.fetch(rows, (pins) => pins.release(), "ahead", { bytesLeft: NEW_KEYS_BYTES });
   }
 
   #continueRound(queue: Queue): void {

@@ -1,0 +1,39 @@
+import { databaseOf, latin1Bytes, type Slot, withDatabaseNumber } from "../../../base/index.ts";
+import type { RowToFetch } from "../../../storage/store/index.ts";
+import { slotOfKey } from "../../commands/index.ts";
+
+/** This many keys are fetched at once, which is one engine read. */
+const KEYS_AHEAD = 128;
+/** The guesses are forgotten when there are this many. A counter that is in use is found again after two misses. */
+const GUESSES_MAX = 64;
+const KEY_BYTES_MAX = 256;
+/** The number has no leading zero, and stays a safe integer. */
+const COUNTED_KEY = /^(.*\D)([1-9]\d{0,14})$/s;
+
+/**
+ * Predicts the keys that a producer names after a counter, as `bull:mail:18` follows `bull:mail:17`. Until the key index
+ * is loaded, only the engine knows that such a key is new, and each new job would wait for it.
+ */
+export class CountedKeys {
+  /** The keys whose cache miss would continue a series. */
+  readonly #guesses: Set<string> = new Set();
+
+  /** Returns the rows to fetch ahead, if this key continues a series. */
+  onMiss(slot: Slot, key: string): RowToFetch[] | undefined {
+    const [, prefix, digits] = (key.length <= KEY_BYTES_MAX ? COUNTED_KEY.exec(key) : null) ?? [];
+    if (digits === undefined) return undefined;
+    const keyAfter = (steps: number): string => `${prefix}${Number(digits) + steps}`;
+    const isSeries = this.#guesses.delete(key);
+    if (this.#guesses.size >= GUESSES_MAX) this.#guesses.clear();
+    this.#guesses.add(keyAfter(isSeries ? KEYS_AHEAD + 1 : 1));
+    if (!isSeries) return undefined;
+    return Array.from({ length: KEYS_AHEAD }, (_, at) => {
+      const next = keyAfter(at + 1);
+      return {
+        slot: withDatabaseNumber(databaseOf(slot), slotOfKey(latin1Bytes(next))),
+        key: next,
+        metadataOnly: true,
+      };
+    });
+  }
+}
