@@ -1,8 +1,13 @@
 import { type Index, type Level, rulesAt, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { type Keyspace, type MeasuredSize, type RowToFetch } from "../../storage/store/index.ts";
-import { ABORTED, type CommandSpec, type EventPosition, type Reply } from "../commands/index.ts";
+import {
+  type BlockingReadPolicy,
+  type Keyspace,
+  type MeasuredSize,
+  type RowToFetch,
+} from "../../storage/store/index.ts";
+import { ABORTED, type CommandSpec, type EventPosition, isExec, type Reply } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { type AppliedState } from "./applied.ts";
 import { type ApplyResult, ENTRY_APPLIED, SUSPENDED, YIELDED } from "./apply-result.ts";
@@ -370,10 +375,7 @@ export class ShardStateMachine implements StateMachine {
     const { keyspace, context } = this.#state;
     if (!this.#runner.transactions.isSuspended) this.#restarts?.beginRun();
     this.#firstReads.beginRun();
-    keyspace.allowBlockingReads?.(
-      this.#restarts?.policyFor(context) ??
-        (this.#prefersBlocking(command) ? this.#firstReads.policyFor(context) : undefined),
-    );
+    keyspace.allowBlockingReads?.(this.#restarts?.policyFor(context) ?? this.#firstReadsOf(command));
     let reply: Reply | typeof ABORTED;
     try {
       reply = this.#runWithGuards(command, entry);
@@ -389,10 +391,16 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /** A look-ahead finds rows faster than blocking reads get them, unless it has to run scripts or has little to run. */
-  #prefersBlocking({ opcode }: DecodedCommand): boolean {
-    if (!this.#mayBlock) return false;
-    return this.#decoder.commandsLeft < LOOK_AHEAD_COMMANDS_MIN || this.#commandOf(opcode)?.hasUndeclaredKeys === true;
+  #firstReadsOf({ opcode }: DecodedCommand): BlockingReadPolicy | undefined {
+    if (!this.#mayBlock) return undefined;
+    const { context } = this.#state;
+    if (this.#decoder.commandsLeft < LOOK_AHEAD_COMMANDS_MIN) return this.#firstReads.policyFor(context);
+    const spec = this.#commandOf(opcode);
+    if (spec?.hasUndeclaredKeys === true) return this.#firstReads.policyFor(context);
+    return spec !== undefined && isExec(spec) ? this.#firstReads.policyFor(context, this.#hasRunScript) : undefined;
   }
+
+  readonly #hasRunScript = (): boolean => this.#state.scripts.ran;
 
   /**
    * Calls the guards like nested middleware: each guard's `before` in order, then the command, then each guard's

@@ -249,6 +249,7 @@ export class Fetches {
     const key = new Uint8Array(KEY_HEADER_BYTES + name.length);
     fillStoredKey(key, 0, keyIndex, slot, latin1(name));
     const value = this.#engine.getNow(key, () => policy.mayBlock());
+    policy.endRead?.();
     if (value === "unread") return false;
     const row = value === "absent" ? null : this.#codec.readRow(key, value);
     if (row === undefined) return false;

@@ -101,6 +101,8 @@ export interface FetchBudget {
 export interface BlockingReadPolicy {
   /** Called before each blocking read, and every few milliseconds during it. It must not use the store. */
   mayBlock(): boolean;
+  /** Called when the read has ended, if it was allowed to begin. */
+  endRead?(): void;
 }
 
 /** What the store needs from the replica that owns a keyspace. */

@@ -22,6 +22,8 @@ const SLICE_MS_MIN = 1;
 const SLICE_WORK_BYTES_PER_MS = 512 * KIB;
 /** A blocking read counts as at least this long, so that a time slice also ends on a coarse or simulated clock. */
 const READ_MS_MIN = 0.01;
+/** A run may wait as much longer as a restart would take to repeat its work, but at most this much. */
+const EXTENSION_MS_MAX = 10;
 
 const pageNameOf = ({ isPage, key }: RowToFetch): string | [] => (isPage === true ? key : []);
 
@@ -33,7 +35,7 @@ const pageNameOf = ({ isPage, key }: RowToFetch): string | [] => (isPage === tru
  * cost is quadratic. So after some restarts the command may use blocking reads, which read a missing row from the
  * engine at once and stall the event loop meanwhile.
  *
- * A run may use blocking reads for one time slice, which at least doubles with each restart. All aborted runs together
+ * A run may wait in blocking reads for one time slice, which at least doubles with each restart. All aborted runs together
  * therefore cost no more than a constant times the last one, even if none of their rows stays in memory.
  *
  * Create an instance at a command's first cache miss, and keep it until the command is done.
@@ -47,8 +49,11 @@ export class RestartTracker implements BlockingReadPolicy {
   #hasFoundBatch = false;
   /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
   #sliceMs: number;
-  /** The end of the time slice, which starts with the run's first blocking read. */
-  #untilMs: number | undefined;
+  /** The time that the run has spent in blocking reads. Its own work between them does not count. */
+  #waitedMs = 0;
+  /** During a read: the time up to which `#waitedMs` includes it. */
+  #countedUntilMs: number | undefined;
+  #condition: (() => boolean) | undefined;
 
   /** With a `firstSliceMs` above 0, runs may use blocking reads before any restart. */
   constructor(
@@ -78,16 +83,17 @@ export class RestartTracker implements BlockingReadPolicy {
 
   /** Call when a run starts, but not when a suspended transaction continues. */
   beginRun(): void {
-    this.#untilMs = undefined;
+    this.#waitedMs = 0;
   }
 
   /** Whether the run has used a blocking read. */
   get hasBlocked(): boolean {
-    return this.#untilMs !== undefined;
+    return this.#waitedMs > 0;
   }
 
-  /** Returns the argument for `Keyspace.allowBlockingReads` during a run in this context. */
-  policyFor(context: RowContext): BlockingReadPolicy | undefined {
+  /** Returns the argument for `Keyspace.allowBlockingReads` during a run. A read must also meet `condition`. */
+  policyFor(context: RowContext, condition?: () => boolean): BlockingReadPolicy | undefined {
+    this.#condition = condition;
     this.#context = context;
     return this.#sliceMs === 0 || this.#hasFoundBatch ? undefined : this;
   }
@@ -95,11 +101,19 @@ export class RestartTracker implements BlockingReadPolicy {
   mayBlock(): boolean {
     const context = this.#context as RowContext;
     // A run that is going to abort anyway only collects its misses, which the store then fetches together.
-    if (context.missingRows.length > 0 || !context.isWithinLimits) return false;
+    if (context.missingRows.length > 0 || !context.isWithinLimits || this.#condition?.() === false) return false;
     coverageProbe("state machine: command uses a blocking read");
     context.meter.step();
     const nowMs = this.#clock.monotonicMs();
-    this.#untilMs = (this.#untilMs ?? nowMs + this.#sliceMs) - READ_MS_MIN;
-    return nowMs < this.#untilMs;
+    this.#waitedMs += READ_MS_MIN + nowMs - (this.#countedUntilMs ?? nowMs);
+    const extensionMs = Math.min(EXTENSION_MS_MAX, context.usedWorkBytes / SLICE_WORK_BYTES_PER_MS);
+    const isAllowed = this.#waitedMs < this.#sliceMs + extensionMs;
+    this.#countedUntilMs = isAllowed ? nowMs : undefined;
+    return isAllowed;
+  }
+
+  endRead(): void {
+    if (this.#countedUntilMs !== undefined) this.#waitedMs += this.#clock.monotonicMs() - this.#countedUntilMs;
+    this.#countedUntilMs = undefined;
   }
 }
