@@ -51,6 +51,8 @@ export class KeyPatterns {
     }
     if (known.onlyId === undefined || known.onlyId === id || this.confirmed.length >= PATTERNS_MAX) return false;
     known.onlyId = undefined;
+    // The next round covers the same jobs again, so the other patterns will find nothing in it.
+    for (const sighting of this.#sightings) sighting.fruitlessRounds = 0;
     return true;
   }
 

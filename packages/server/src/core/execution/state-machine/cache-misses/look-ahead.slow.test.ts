@@ -1,10 +1,11 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { groupId, latin1Bytes } from "../../../base/index.ts";
 import type { Entry } from "../../../raft/index.ts";
 import type { Pins, RowToFetch } from "../../../storage/store/index.ts";
 import { type CommandSpec, commandByName, err, type Reply } from "../../commands/index.ts";
 import { shown } from "../../commands/testing/rows.ts";
 import type { ScriptDependencies } from "../../scripting/index.ts";
+import { RedisCalls } from "../../scripting/redis-calls.ts";
 import { testLua } from "../../scripting/testing/lua.ts";
 import { Entries, Replica } from "../testing/replica.ts";
 
@@ -102,6 +103,18 @@ test("with blocking reads, scripts and the last commands of an entry do not wait
   });
   expect(run(BOARD, UPDATES.slice(0, 1), "block").waits).toBe(0);
   expect(run(BOARD, UPDATES.slice(0, 10), "block").waits).toBeGreaterThan(0);
+});
+
+test("a transaction of scripts does not wait, although its own work takes longer than its blocking reads may", () => {
+  const shard = new Shard(QUEUE);
+  const { world } = shard.replica;
+  const passTime = (): void => void (world.nowMs += 100);
+  const transaction = `exec ${upTo(6)
+    .map(() => TAKE)
+    .join(" ; ")}`;
+  const spy = vi.spyOn(RedisCalls.prototype, "end").mockImplementation(passTime);
+  onTestFinished(() => spy.mockRestore());
+  expect(shard.apply([shard.log.add(transaction, ...upTo(4).map(() => TAKE))], "block").waits).toBe(0);
 });
 
 test("after a blocking read, the keys that the next scripts name are fetched together", () => {

@@ -1,12 +1,9 @@
 import { rulesAt, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
 import { abortCommand, idOf, markIdUnshared, pagesBelow, topPagesOf, withId } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../../../storage/store/index.ts";
-import { slotFor } from "../../machinery/arguments/slots.ts";
 import { type PageWrites, putPages, stagePages } from "../../machinery/runtime/page-writes.ts";
-import { alwaysInSteps, beforeCommit, type StepFields, stepElementsOf } from "../../machinery/runtime/steps.ts";
-import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
+import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import type { CommandContext } from "../../types.ts";
-import type { Location, StoredValue } from "../../value-types/stored-type.ts";
 
 type PageReader = (page: number) => Uint8Array | undefined;
 type AllPages = Map<number, Uint8Array> | undefined;
@@ -62,23 +59,3 @@ export function writeCopy(context: CommandContext, { row, writes }: ValueCopy): 
   if (writes !== undefined) putPages(context.pages, writes);
   return row;
 }
-
-/**
- * Copies the pages of a value for the key `to`, and returns the row for that key. The caller must already have looked up
- * both keys, and must write them without another pause.
- */
-export function* copyValue({ context, slot, key, row }: StoredValue, to: Location): Steps<Row> {
-  const copy = yield* prepareCopy(context, slotFor(slot, key), row, slotFor(to.slot, to.key));
-  beforeCommit(context, slot, key);
-  beforeCommit(context, to.slot, to.key);
-  return rowFor(context, to, writeCopy(context, copy));
-}
-
-/** Returns the row with which this command stores a value under another key. */
-export const rowFor = (context: CommandContext, { slot, key }: Location, { kind, expiresAtMs, payload }: Row): Row =>
-  pagedIfLarge(context, slot, key, newRow(kind, expiresAtMs, context.version, payload));
-
-/** Returns the fields for the declaration of a command that calls `copyValue`. */
-export const copying = (
-  inSteps: Parameters<typeof alwaysInSteps>[0],
-): StepFields & { readonly pausesInTransaction: true } => ({ ...alwaysInSteps(inSteps), pausesInTransaction: true });

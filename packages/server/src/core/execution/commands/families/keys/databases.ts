@@ -5,7 +5,7 @@ import { moves } from "../../machinery/events/key-rules.ts";
 import { err, NOT_AN_INTEGER } from "../../machinery/replies/errors.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
-import { copying, copyValue } from "../collections/copy.ts";
+import { copying, copyValue } from "./copy-value.ts";
 
 export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
 const OUT_OF_RANGE = err("DB index is out of range");

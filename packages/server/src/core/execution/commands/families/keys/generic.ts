@@ -23,9 +23,9 @@ import {
 } from "../../types.ts";
 import type { Location, StoredValue } from "../../value-types/stored-type.ts";
 import { storedTypeOf } from "../../value-types/table.ts";
-import { copying, copyValue, rowFor } from "../collections/copy.ts";
 import { haveSameSeeds } from "../collections/rehash.ts";
 import { moveValue } from "../collections/unshared-id.ts";
+import { copying, copyValue, rowFor } from "./copy-value.ts";
 import { databaseNamed, SAME_OBJECTS } from "./databases.ts";
 
 const NO_SUCH_KEY: Reply = err("no such key");
