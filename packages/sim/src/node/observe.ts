@@ -130,6 +130,21 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
       rows.push(`page ${slot} ${value} ${page} ${bytes === null ? "deleted" : crc32(bytes)}`);
       values.putPage(slot, value, page, bytes);
     },
+    stagePages(slot, value) {
+      const staged = values.stagePages?.(slot, value);
+      if (staged === undefined) return undefined;
+      const added: string[] = [];
+      return {
+        add(page, bytes) {
+          added.push(`page ${slot} ${value} ${page} ${crc32(bytes)}`);
+          staged.add(page, bytes);
+        },
+        commit() {
+          for (const row of added) rows.push(row);
+          staged.commit();
+        },
+      };
+    },
     editPage(slot, value, edit) {
       const { number, at, lengthAfter, counts, child } = edit;
       const parts = child === undefined ? [edit.key, edit.name, edit.value] : [child.key, child.body];

@@ -108,6 +108,23 @@ export class ShardRows {
       notePage(slot, name, page?.slice());
       original.putPage.call(keyspace, slot, name, page);
     };
+    const stagePages = keyspace.stagePages?.bind(keyspace);
+    if (stagePages !== undefined)
+      keyspace.stagePages = (slot) => {
+        const staged = stagePages(slot);
+        const added: (readonly [name: Uint8Array, page: Uint8Array])[] = [];
+        return {
+          add(name, page) {
+            added.push([name.slice(), page.slice()]);
+            staged.add(name, page);
+          },
+          commit() {
+            settle();
+            for (const [name, page] of added) notePage(slot, name, page);
+            staged.commit();
+          },
+        };
+      };
     keyspace.editRowInPlace = (slot, key, length, version, address) => {
       settle();
       const room = original.editRowInPlace.call(keyspace, slot, key, length, version, address);
