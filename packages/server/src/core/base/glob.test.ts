@@ -89,3 +89,8 @@ test("long parts match long texts as a direct search does, in far fewer steps", 
   expect(worst.matches("a".repeat(16_384))).toBe(false);
   expect(worst.steps).toBeLessThan(5_000_000);
 });
+
+test("the literal prefix ends before the first special character", () => {
+  const patterns = ["user:*", "a?b", "a[bc]d", "a\\*b*", "*a", "abc", ""];
+  expect(patterns.map((one) => new Glob(one).literalPrefix)).toEqual(["user:", "a", "a", "a*b", "", "abc", ""]);
+});

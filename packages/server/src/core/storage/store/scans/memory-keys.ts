@@ -110,7 +110,7 @@ function sortFrom(keys: ScannedKey[], first: number): void {
 }
 
 /** Rows that are listed by slot. */
-export interface SlotRows {
+interface SlotRows {
   each(slot: number, visit: SlotRowVisitor<BlockMemory>): void;
 }
 
