@@ -239,6 +239,9 @@ const FIRST_LEVELS = {
    * and the results of unions, intersections, differences and ZRANGESTORE.
    */
   logsMemoryShare: 10,
+  // Level 10: HyperLogLogs
+  /** A pass over a HyperLogLog's registers is charged a quarter, so PFCOUNT of one key does not wait for admission. */
+  chargesLessForRegisters: 10,
   // Level 10: the whole keyspace
   /** Shards have views of their keys, with which KEYS and DBSIZE see one moment. */
   hasKeyViews: 10,

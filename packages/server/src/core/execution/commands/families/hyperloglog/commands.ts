@@ -1,4 +1,4 @@
-import type { Slot } from "../../../../base/index.ts";
+import { rulesAt, type Slot } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../../storage/store/index.ts";
 import { toNumberIfSafe } from "../../machinery/arguments/integer-text.ts";
@@ -36,7 +36,8 @@ const CORRUPT = errorReply("INVALIDOBJ", "Corrupted HLL object detected");
 const ELEMENT_WORK_BYTES = 512;
 const HASHED_BYTE_WORK_BYTES = 8;
 /** The work of one pass over all registers. */
-const PASS_WORK_BYTES = 4 * REGISTERS;
+const passWorkBytes = ({ level }: CommandContext): number =>
+  rulesAt(level).chargesLessForRegisters ? REGISTERS : 4 * REGISTERS;
 
 /** Returns the key's sketch, or an empty one for a missing key. Only its header has been checked. */
 function storedSketch(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null): Uint8Array {
@@ -80,10 +81,10 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
 /** Returns the keys' union. It holds only one of the sketches at a time. */
 function unionOf(context: CommandContext, slot: Slot, keys: Args, rows: readonly (Row | null)[]): Union {
   const union = new Union();
-  chargeOrAbort(context, PASS_WORK_BYTES);
+  chargeOrAbort(context, passWorkBytes(context));
   for (const [at, row] of rows.entries()) {
     const sketch = storedSketch(context, slot, arg(keys, at), row);
-    if (isDense(sketch)) chargeOrAbort(context, PASS_WORK_BYTES);
+    if (isDense(sketch)) chargeOrAbort(context, passWorkBytes(context));
     union.add(validated(context, sketch));
   }
   return union;

@@ -51,6 +51,17 @@ test("a dense HyperLogLog has the same bytes whether it is edited in place, or c
   replica.expectRepliesToStay();
 });
 
+test.each([
+  [9, 143_376],
+  [10, 45_072],
+])("at level %i, counting a dense HyperLogLog is charged %i bytes", (level, bytes) => {
+  const rows = holding(`HYLL\0\0\0\0${OUTDATED}`.padEnd(12_304, "\0"));
+  rows.level = level;
+  let charged = 0;
+  rows.charge = (work = 0) => (charged += work) > 0;
+  expect([rows.ask("pfcount h"), charged]).toEqual(["0", bytes]);
+});
+
 test("any dense registers have an estimate, and can be merged", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 3 }), (pattern) => {
