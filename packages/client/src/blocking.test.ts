@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "./index.ts";
 import { withoutBlock } from "./stream-reads.ts";
-import { array, bulk, NIL } from "./testing/fake-server.ts";
+import { array, bulk, type FakeServer, NIL } from "./testing/fake-server.ts";
 import { FakeStore, type FaultInjector } from "./testing/fake-store.ts";
 
 const TABLE = "*1\r\n*6\r\n+blpop\r\n:-3\r\n*2\r\n+write\r\n+blocking\r\n:1\r\n:-2\r\n:1\r\n";
@@ -33,6 +33,17 @@ test("a pop whose reply is lost is repeated with the same number", async () => {
   expect(await client.command(BLPOP)).toEqual(["jobs", "x"]);
   const [first, second] = sent("SHERD.ONCE");
   expect([first, second]).toEqual([expect.stringMatching(/ BLPOP jobs 0$/), first]);
+});
+
+test("the next command takes over the connection of a wait that has ended, unless that was aborted", async () => {
+  const { client, store } = await start({ "SHERD.AWAIT": [ATTEMPT, NIL, "silent", NIL], "SHERD.ONCE": [ELEMENT] });
+  const node = store.nodes[0] as FakeServer;
+  await client.command(BLPOP);
+  const { accepted, open } = node;
+  expect([await client.command(BLPOP), node.accepted]).toEqual([null, accepted]);
+  await expect(client.command(BLPOP, { timeoutMs: 50 })).rejects.toMatchObject({ name: "Timeout" });
+  expect([await client.command(BLPOP), node.accepted]).toEqual([null, accepted + 1]);
+  await expect.poll(() => node.open).toBe(open - 1);
 });
 
 test("a wait goes on after failures and after an empty attempt, with the time that it has waited", async () => {

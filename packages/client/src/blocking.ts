@@ -57,7 +57,9 @@ export class BlockingCommands {
     const deadline = new Deadline(timeoutMs, signal, "not-done");
     const waiter = new Waiter(this.#router, this.#nodes, slotOf(command.keys[0] as Key), deadline, this.#retryMsMax);
     try {
-      return await this.#alternate(command, waiter, deadline);
+      const reply = await this.#alternate(command, waiter, deadline);
+      waiter.release();
+      return reply;
     } finally {
       deadline.end();
       waiter.close();

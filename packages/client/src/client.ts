@@ -3,6 +3,7 @@ import { BloomFilters } from "./bloom-filters.ts";
 import type { Codec } from "./codec.ts";
 import type { CommandArgument } from "./command-arguments.ts";
 import type { CommandOptions, CommandTable } from "./commands.ts";
+import { compareAndSet } from "./compare-and-set.ts";
 import { JsonDocuments } from "./json-documents.ts";
 import { CALLS_MAX } from "./limits.ts";
 import { OptionNames } from "./options.ts";
@@ -200,19 +201,10 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   compareAndSet(key: Key, expected: V | null, next: V | null, options?: PutOptions): Promise<boolean> {
-    const expectedBytes = expected === null ? null : bytesOf(this.#codec.encode(expected));
-    const body = async (transaction: Transaction<V>): Promise<boolean> => {
-      const current = await transaction.getBytes(key);
-      const isExpected =
-        current === null || expectedBytes === null
-          ? current === expectedBytes
-          : Buffer.compare(current, expectedBytes) === 0;
-      if (!isExpected) return false;
-      if (next === null) transaction.delete(key);
-      else transaction.put(key, next, { ttlMs: options?.ttlMs });
-      return true;
-    };
-    return this.#transaction(body, options, PUT_OPTIONS);
+    return this.#requests.router.runMultiStep(() => {
+      PUT_OPTIONS.check(options);
+      return compareAndSet(this.#requests, this.#codec, { key, expected, next }, options);
+    });
   }
 
   /**
@@ -284,7 +276,10 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   transaction<T>(body: (transaction: Transaction<V>) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return this.#transaction(body, options, CALL_OPTIONS);
+    return this.#requests.router.runMultiStep(() => {
+      CALL_OPTIONS.check(options);
+      return runTransaction(this.#requests, this.#codec, body, options);
+    });
   }
 
   /**
@@ -415,17 +410,6 @@ export class Client<V = string> implements AsyncDisposable {
   /** Calls {@link Client.close} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  #transaction<T>(
-    body: (transaction: Transaction<V>) => T | Promise<T>,
-    options: CallOptions | undefined,
-    names: OptionNames<CallOptions>,
-  ): Promise<T> {
-    return this.#requests.router.runMultiStep(() => {
-      names.check(options);
-      return runTransaction(this.#requests, this.#codec, body, options);
-    });
   }
 
   #write<T>(key: Key, args: Args, decode: (reply: RespValue) => T, options: CallOptions | undefined): Promise<T> {

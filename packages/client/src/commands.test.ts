@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { commandArgs } from "./command-arguments.ts";
 import { type Client, connect } from "./index.ts";
+import { array, bulk, integer } from "./testing/fake-server.ts";
 import { FakeStore } from "./testing/fake-store.ts";
 
 const COMMAND_TABLE = "*1\r\n*6\r\n+zunionstore\r\n:-4\r\n*2\r\n+write\r\n+movablekeys\r\n:1\r\n:1\r\n:1\r\n";
@@ -18,6 +19,17 @@ test("ZUNIONSTORE leaves the connection that keeps the order only if its keys ar
   const before = forwardingConnections();
   await client.command(["ZUNIONSTORE", "{a}0", "2", "{a}1", "b"]);
   expect(forwardingConnections()).toBe(before + 1);
+});
+
+test("a script is sent without asking the server for its keys", async () => {
+  const search = ["index", "index", "2", "keynum", "keynumidx", "0", "firstkey", "1", "keystep", "1"].map(bulk);
+  const [flags, none] = [array(bulk("movablekeys")), integer(0)];
+  const entry = array(bulk("eval"), integer(-3), flags, none, none, none, array(), array(), array(array(...search)));
+  const [client, store] = await start();
+  store.fault = (args) => (args[0] === "COMMAND" ? array(entry) : args.includes("EVAL") ? integer(7) : undefined);
+  expect(await client.command(["EVAL", "return 7", 1, "key"])).toBe(7);
+  expect(store.commands.filter((command) => command.startsWith("COMMAND"))).toEqual(["COMMAND"]);
+  expect(store.commands.at(-1)).toMatch(/^SHERD.ONCE .+ EVAL return 7 1 key$/);
 });
 
 const BLPOP_TABLE = "*1\r\n*6\r\n+blpop\r\n:-3\r\n*2\r\n+write\r\n+blocking\r\n:1\r\n:-2\r\n:1\r\n";

@@ -3,11 +3,12 @@ import { type Key, slotOf, textOf } from "./arguments.ts";
 import { BlockingCommands } from "./blocking.ts";
 import { type CommandArgument, commandArgs } from "./command-arguments.ts";
 import { Deadline } from "./deadline.ts";
+import { countedKeys, type KeyCount, keyCountIn } from "./key-counts.ts";
 import { OptionNames } from "./options.ts";
 import { RespError, RespMap, RespPush, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
-import { STREAM_READS, withoutBlock } from "./stream-reads.ts";
+import { STREAM_READS, streamsOf, withoutBlock } from "./stream-reads.ts";
 
 /** Options of `Client.command`. */
 export interface CommandOptions extends CallOptions {
@@ -29,6 +30,7 @@ interface CommandInfo {
   /** Position of the last key. A negative one counts from the end. */
   readonly lastKey: number;
   readonly keyStep: number;
+  readonly keyCount: KeyCount | undefined;
 }
 
 /**
@@ -144,11 +146,9 @@ export class CommandTable {
     }
   }
 
-  /**
-   * Returns a command's keys. If none of them has a fixed position, as in EVAL, it asks the server (COMMAND GETKEYS).
-   */
+  /** Returns a command's keys. If it cannot find them, as in an invalid command, it asks the server (COMMAND GETKEYS). */
   async #keysOf(
-    { firstKey, lastKey, keyStep, flags }: CommandInfo,
+    { firstKey, lastKey, keyStep, keyCount, flags }: CommandInfo,
     args: Args,
     options: CallOptions,
   ): Promise<readonly Key[]> {
@@ -160,6 +160,8 @@ export class CommandTable {
       return fixed.concat(args.slice(last + 2, last + 2 + Number(textOf(args[last + 1]))));
     }
     if (!flags.has("movablekeys")) return [];
+    const found = keyCount === undefined ? streamsOf(args) : countedKeys(keyCount, args);
+    if (found !== undefined) return found;
     const request = { args: ["COMMAND", "GETKEYS", ...args], retrySafe: true, wholeCluster: false };
     try {
       return (await sendToAnyNode(this.#requests, request, options)) as readonly Uint8Array[];
@@ -174,12 +176,13 @@ export class CommandTable {
     const infos = new Map<string, CommandInfo>();
     const addAll = (entries: readonly RespValue[]): void => {
       for (const entry of entries) {
-        const [name, , flags, firstKey, lastKey, keyStep, , , , subcommands] = entry as readonly RespValue[];
+        const [name, , flags, firstKey, lastKey, keyStep, , , keySpecs, subcommands] = entry as readonly RespValue[];
         infos.set(textOf(name).toUpperCase(), {
           flags: new Set((flags as readonly RespValue[]).map(textOf)),
           firstKey: Number(firstKey),
           lastKey: Number(lastKey),
           keyStep: Number(keyStep),
+          keyCount: keyCountIn(keySpecs),
         });
         if (Array.isArray(subcommands)) addAll(subcommands as readonly RespValue[]);
       }

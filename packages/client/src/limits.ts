@@ -92,6 +92,11 @@ export const LAG_POLL_INTERVAL_MS = 1_000;
 export const CLIENT_INFLIGHT_MAX = 65_536;
 /** Maximum concurrent blocking commands, such as BLPOP. Each has its own connection. */
 export const BLOCKING_COMMANDS_MAX = 256;
+/**
+ * How long such a connection is kept for the next command, which a busy worker sends at once. It is short, because an
+ * element that a pop across shards has taken can count as reserved until the connection waits again or closes.
+ */
+export const WAIT_CONNECTION_IDLE_MS = 20;
 /** Interval at which the client pings the nodes at which blocking commands wait. It is also how late a ping may be. */
 export const WAIT_PING_INTERVAL_MS = 500;
 /** A wait that gets an error after this time had been accepted, because a node without a leader refuses within 3 s. */

@@ -28,13 +28,33 @@ function atExec(store: FakeStore, fault: string): void {
   };
 }
 
-test("compareAndSet treats null as a missing key", async () => {
+test.each([false, true])("compareAndSet treats null as a missing key (on an older Redis: %s)", async (isPlain) => {
   const [client, store] = await start();
+  store.plain = isPlain;
   expect(await client.compareAndSet("k", "1", "2")).toBe(false);
   expect(await client.compareAndSet("k", null, "1")).toBe(true);
   expect(await client.compareAndSet("k", null, "2")).toBe(false);
   expect(await client.compareAndSet("k", "1", "2")).toBe(true);
+  expect(await client.compareAndSet("k", "1", null)).toBe(false);
   expect(await client.compareAndSet("k", "2", null)).toBe(true);
+  expect(store.values.has("k")).toBe(false);
+  expect(store.commands.filter((command) => command.startsWith("WATCH"))).toHaveLength(isPlain ? 6 : 2);
+});
+
+test.each(["lost before", "lost after"])("a conditional write whose reply is %s returns true", async (fault) => {
+  const [client, store] = await start();
+  await client.put("k", "1");
+  const faults = [fault];
+  store.fault = (args) => (args.includes("IFEQ") ? faults.shift() : undefined);
+  expect(await client.compareAndSet("k", "1", "2", { ttlMs: 5 })).toBe(true);
+  expect(store.commands.at(-1)).toMatch(/^SHERD.ONCE .+ SET k 2 IFEQ 1 PX 5$/);
+});
+
+test("compareAndSet uses a transaction for a user who may not run DELIFEQ", async () => {
+  const [client, store] = await start();
+  await client.put("k", "1");
+  store.fault = (args) => (args.includes("DELIFEQ") ? "-NOPERM no\r\n" : undefined);
+  expect(await client.compareAndSet("k", "1", null)).toBe(true);
   expect(store.values.has("k")).toBe(false);
 });
 
@@ -42,9 +62,9 @@ test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
   "a compareAndSet whose EXEC ends with %j is applied once and returns true",
   async (fault) => {
     const [client, store] = await start();
-    await client.put("k", "1");
+    await client.put("other", "1");
     atExec(store, fault);
-    expect(await client.compareAndSet("k", "1", "2")).toBe(true);
+    expect(await client.compareAndSet("k", null, "2")).toBe(true);
     expect(store.values.get("k")).toBe("2");
   },
 );

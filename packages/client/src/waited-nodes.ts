@@ -1,6 +1,6 @@
 import type { RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
-import { WAIT_PING_INTERVAL_MS } from "./limits.ts";
+import { WAIT_CONNECTION_IDLE_MS, WAIT_PING_INTERVAL_MS } from "./limits.ts";
 import type { Router } from "./routing/index.ts";
 import { type Address, addressName } from "./slot-map.ts";
 
@@ -16,6 +16,8 @@ export class WaitedNodes {
   readonly #pinged = new Set<string>();
   /** The shared connections to servers that lack SHERD.AWAIT, such as Redis. After a reconnection, it is tried again. */
   readonly #withoutAwait = new WeakSet<RespConnection>();
+  /** The connections whose commands have ended, each with the timer that closes it. */
+  readonly #idle = new Map<RespConnection, NodeJS.Timeout>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(router: Router) {
@@ -28,6 +30,25 @@ export class WaitedNodes {
 
   markLacksAwait(node: Address): void {
     this.#withoutAwait.add(this.#router.routes.directly(node));
+  }
+
+  /** Keeps a connection briefly for `takeIdle`. It must have no command in flight. */
+  keepIdle(connection: RespConnection): void {
+    const close = (): void => {
+      this.#idle.delete(connection);
+      connection.destroy();
+    };
+    this.#idle.set(connection, setTimeout(close, WAIT_CONNECTION_IDLE_MS).unref());
+  }
+
+  takeIdle(node: Address): RespConnection | undefined {
+    for (const [connection, timer] of this.#idle) {
+      if (!connection.usable || addressName(connection) !== addressName(node)) continue;
+      clearTimeout(timer);
+      this.#idle.delete(connection);
+      return connection;
+    }
+    return undefined;
   }
 
   /** Destroys the connection if its node stops answering, until the returned function is called. */

@@ -86,13 +86,19 @@ export class Waiter {
     this.#connection?.destroy();
   }
 
+  /** Leaves the connection to the next blocking command. Call it only if this one has had its reply. */
+  release(): void {
+    if (this.#connection !== undefined) this.#nodes.keepIdle(this.#connection);
+    this.#connection = undefined;
+  }
+
   #connect(): RespConnection {
     if (this.#router.closed) throw closedError();
     if (this.#connection?.usable) return this.#connection;
     const { routes } = this.#router;
     const { node } = routes.targetFor(this.#router.leaderOf(this.#slot));
     // Forwarding is enabled even on a connection to the leader, because leadership can move while the command blocks.
-    this.#connection = routes.open(node, true, { replyTimeoutMs: NO_TIMEOUT_MS });
+    this.#connection = this.#nodes.takeIdle(node) ?? routes.open(node, true, { replyTimeoutMs: NO_TIMEOUT_MS });
     return this.#connection;
   }
 

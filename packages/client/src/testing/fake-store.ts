@@ -135,8 +135,11 @@ export class FakeStore {
     if (name === "SETRANGE") return integer(value?.length ?? 0);
     if (name === "INCRBY")
       return integer(Number(this.values.set(key, String(Number(value ?? 0) + Number(rest[0]))).get(key)));
+    if (this.plain && rest[1] === "IFEQ") return "-ERR syntax error\r\n";
+    if (!this.plain && name === "DELIFEQ") return integer(value === rest[0] && this.values.delete(key) ? 1 : 0);
     if (name !== "SET") return `-ERR unknown command '${name}'\r\n`;
     if (rest.includes("NX") && value !== undefined) return NIL;
+    if (rest[1] === "IFEQ" && value !== rest[2]) return NIL;
     this.values.set(key, rest[0] as string);
     return OK;
   }
