@@ -54,10 +54,15 @@ export function mainThreadCpuSeconds(processId: number = process.pid): number {
   return threadCpuSeconds(`/proc/${processId}/task/${processId}`);
 }
 
-/** Returns the CPU time of a process's running threads, in seconds. It is more precise than `cpuSecondsOf`. */
-export function threadsCpuSeconds(processId: number): number {
-  const threads = `/proc/${processId}/task`;
-  return readdirSync(threads).reduce((sum, id) => sum + threadCpuSeconds(`${threads}/${id}`), 0);
+/**
+ * Returns the CPU time of a process's running threads in seconds, without those whose names end with `except`. It is more
+ * precise than `cpuSecondsOf`.
+ */
+export function threadsCpuSeconds(processId: number, except?: string): number {
+  return readdirSync(`/proc/${processId}/task`)
+    .map((id) => `/proc/${processId}/task/${id}`)
+    .filter((thread) => except === undefined || !readFileSync(`${thread}/comm`, "utf8").endsWith(`${except}\n`))
+    .reduce((sum, thread) => sum + threadCpuSeconds(thread), 0);
 }
 
 /** Returns the CPU time of this process's children that have ended, in seconds. */

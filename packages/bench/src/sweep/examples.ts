@@ -107,7 +107,7 @@ function coldCases(examples: readonly Example[], isChosen: Choice): Case[] {
   }));
 }
 
-export const EXAMPLES: readonly Example[] = CASES.filter(
+const EXAMPLES: readonly Example[] = CASES.filter(
   (example) => !specsOf(example).some((spec) => NOT_TIMED.some((exemption) => covers(exemption, spec))),
 );
 

@@ -14,14 +14,19 @@ export interface Cost {
 }
 
 /**
- * The servers' main threads limit their rates, and their other threads mostly compile and compact. A cold read and a
- * transfer also keep the engine's thread busy, so all threads count for those. A library's or program's own time is added.
+ * The main threads limit the servers' rates. A cold read also needs the engine's and the disk's threads, but those of V8
+ * would add the compiling that follows the restart. A transfer is long enough for all threads to count.
  */
-function cpuSecondsFor({ via, input }: Case, { processIds }: System): number {
-  const ofProcess = via === "cli" || input === "cold" ? threadsCpuSeconds : mainThreadCpuSeconds;
-  const servers = processIds.reduce((sum, id) => sum + ofProcess(id), 0);
-  if (via === "client") return servers + mainThreadCpuSeconds();
-  return via === "cli" ? servers + endedChildrenCpuSeconds() : servers;
+function serverSecondsFor({ via, input }: Case, processId: number): number {
+  if (via === "cli") return threadsCpuSeconds(processId);
+  return input === "cold" ? threadsCpuSeconds(processId, "V8Worker") : mainThreadCpuSeconds(processId);
+}
+
+/** Adds the time of a library or of the command line to that of the servers. */
+function cpuSecondsFor(one: Case, { processIds }: System): number {
+  const servers = processIds.reduce((sum, id) => sum + serverSecondsFor(one, id), 0);
+  if (one.via === "client") return servers + mainThreadCpuSeconds();
+  return one.via === "cli" ? servers + endedChildrenCpuSeconds() : servers;
 }
 
 /** The kernel adds a thread's CPU time when the thread goes to sleep, and otherwise only every few milliseconds. */

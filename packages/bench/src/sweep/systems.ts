@@ -140,9 +140,13 @@ export function withValkey<Result>(use: (valkey: Valkey) => Promise<Result>): Pr
     directory = data;
     return RedisServers.single("valkey", data, { ...options, dir: data });
   };
-  return using(start, (servers) => {
+  return using(start, async (servers) => {
     const valkey = new Valkey(servers, directory);
-    return use(valkey).finally(() => valkey.disconnect());
+    try {
+      return await use(valkey);
+    } finally {
+      await valkey.disconnect();
+    }
   });
 }
 
