@@ -47,14 +47,16 @@ interface Load {
   readonly callers: number;
   /** The longest pause of a caller between a reply and its next request. */
   readonly pauseMsMax?: number;
+  /** All callers begin with the same request. */
+  readonly isInStep?: boolean;
   readonly request: (turn: number) => Line[];
 }
 
 /** Returns the mean latency of a request. */
-function latencyOf(run: LaneScenario, { connections, callers, pauseMsMax = 0, request }: Load): number {
+function latencyOf(run: LaneScenario, { connections, callers, pauseMsMax = 0, isInStep, request }: Load): number {
   const { world } = site;
   const random = world.random.stream("callers");
-  const sends = Array.from({ length: connections }, () => share(run.routed()));
+  const sends = Array.from({ length: connections }, () => share(run.connect()));
   const times: number[] = [];
   let active = callers;
   const call = (send: Send, turn: number): void => {
@@ -64,7 +66,8 @@ function latencyOf(run: LaneScenario, { connections, callers, pauseMsMax = 0, re
       else world.after((pauseMsMax * random.below(100)) / 100, () => call(send, turn + 1));
     });
   };
-  for (let at = 0; at < callers; at += 1) world.after(at * REPLY_MS, () => call(sends[at % connections]!, at));
+  for (let at = 0; at < callers; at += 1)
+    world.after(3 * at * REPLY_MS, () => call(sends[at % connections]!, isInStep ? 0 : at));
   site.waitUntil("all replies", () => active === 0);
   return times.slice(WARM_UP_REQUESTS, WARM_UP_REQUESTS + REQUESTS).reduce((sum, ms) => sum + ms) / REQUESTS;
 }
@@ -72,6 +75,7 @@ function latencyOf(run: LaneScenario, { connections, callers, pauseMsMax = 0, re
 /** Returns the latency as a share of that without gathering. */
 function relativeLatencyOf(load: Load): number {
   const run = new LaneScenario(site);
+  run.routed();
   const gathered = latencyOf(run, load);
   const restore = patched(Gathering, () => ({ holdsJob: () => false })).patch!();
   try {
@@ -84,12 +88,13 @@ function relativeLatencyOf(load: Load): number {
 const session = (turn: number): Line[] => [turn % 2 === 0 ? "GET session" : "SET session 1"];
 const mixed = (turn: number): Line[] => (turn % 3 === 0 ? ["MULTI", "INCR a", "INCR b", "EXEC"] : ["INCR c"]);
 
-test.each<[string, Load]>([
-  ["sessions on one connection", { connections: 1, callers: 12, request: session }],
-  ["sessions on four connections", { connections: 4, callers: 16, request: session }],
-  ["writes and transactions on two connections", { connections: 2, callers: 12, request: mixed }],
-])("%s wait for one round rather than two", (_name, load) => {
-  expect(relativeLatencyOf(load)).toBeLessThan(0.8);
+// Sessions gain less than writes, because some of their GETs need no round even without gathering.
+test.each<[string, Load, number]>([
+  ["writes and transactions on two connections", { connections: 2, callers: 12, request: mixed }, 0.7],
+  ["sessions on four connections", { connections: 4, callers: 16, request: session }, 0.9],
+  ["sessions whose rounds are all large", { connections: 1, callers: 32, isInStep: true, request: session }, 0.9],
+])("%s wait for one round rather than two", (_name, load, shareMax) => {
+  expect(relativeLatencyOf(load)).toBeLessThan(shareMax);
 });
 
 test("requests that do not follow replies are hardly delayed", () => {

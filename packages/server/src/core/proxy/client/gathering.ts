@@ -10,8 +10,8 @@ const GATHERED_COMMANDS_MAX = 128;
 const WAIT_MS_MAX = 10;
 /** A burst has ended once no input has arrived for this long. */
 const QUIET_MS = 0.5;
-/** A round of at most this many requests takes about as long as a commit. */
-const SMALL_REQUESTS_MAX = 2;
+/** Running this many requests is assumed to take as long as their commit. */
+const REQUESTS_PER_COMMIT = 64;
 const AVERAGED_ROUNDS = 4;
 /** Gains and losses are counted in commits. A trial begins with the first balance, so that one late burst does not end it. */
 const TRIAL_BALANCE = 2;
@@ -86,10 +86,8 @@ export class Gathering {
   }
 
   #onRoundEnd(tookMs: number, requests: number): void {
-    const before = this.#commitMs;
-    // A larger round shows only that a commit takes no longer than it did.
-    if (requests > SMALL_REQUESTS_MAX) this.#commitMs = Math.min(before, tookMs);
-    else this.#commitMs = Math.min(before === 0 ? tookMs : before + (tookMs - before) / AVERAGED_ROUNDS, WAIT_MS_MAX);
+    const commitMs = Math.min(tookMs / (1 + requests / REQUESTS_PER_COMMIT), WAIT_MS_MAX);
+    this.#commitMs += (commitMs - this.#commitMs) / (this.#commitMs === 0 ? 1 : AVERAGED_ROUNDS);
   }
 
   /** Call this before each job. If it returns true, the job must not start yet, and the client will be resumed. */
