@@ -257,6 +257,9 @@ const FIRST_LEVELS = {
   hasPeerSecret: 10,
   /** A hello lists the ids of its directory's latest starts, and its sender understands the refusal of a copy. */
   identifiesStarts: 10,
+  // Level 10: RESTORE
+  /** A set or sorted set of up to 8 MiB is bulk-loaded whole, which gives it other pages. */
+  bulkLoadsWholeRestores: 10,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -1,18 +1,31 @@
-import { compareBytes, EMPTY_BYTES } from "../../../base/index.ts";
+import { compareBytes, EMPTY_BYTES, MIB, repeat, rulesAt, runToEnd, type Steps } from "../../../base/index.ts";
+import { sizeOfPlainPayload } from "../../../rdb/index.ts";
 import { ElementBatch } from "../../../storage/btree/index.ts";
 import { type Collection, checkElementSize } from "../families/collections/collection.ts";
 import { HASH_BYTES } from "../families/collections/types.ts";
+import { stepElementsOf } from "../machinery/runtime/steps.ts";
 import { badFormat, type Restoration } from "./restoration.ts";
 
 /**
- * This many members of a set or a sorted set are sorted and bulk-loaded. That is faster than inserting them, but cannot
- * pause, so any further ones are inserted.
+ * A set or sorted set of up to this size is sorted and bulk-loaded whole, in steps. That is faster than inserting its
+ * members, but briefly takes up to three more copies of them. The limit and `sizeOfPlainPayload` are part of format
+ * level 10.
  */
+const BULK_BYTES_MAX = 8 * MIB;
+/** What a member counts beyond its bytes. */
+const MEMBER_BYTES = 32;
+/** Of any other value, this many members are bulk-loaded without a pause, and the others are inserted. */
 export const BULK_MEMBERS_MAX = 5_000;
 
 export const MEMBER_TWICE = "a set has a member twice";
 
-/** Collects the first members of a restored set or sorted set by their hashes, and passes them to `load`. */
+function isLoadedWhole({ context, payload }: Restoration): boolean {
+  if (!rulesAt(context.level).bulkLoadsWholeRestores || payload.length > BULK_BYTES_MAX) return false;
+  const size = sizeOfPlainPayload(payload);
+  return size !== undefined && size.bytes + size.strings * MEMBER_BYTES <= BULK_BYTES_MAX;
+}
+
+/** Collects members of a restored set or sorted set by their hashes, and passes them to `load`. */
 export class MemberLoader {
   readonly #into: Restoration;
   readonly #value: Collection;
@@ -32,22 +45,28 @@ export class MemberLoader {
     checkElementSize(this.#into.context.level, member, score ?? EMPTY_BYTES);
     if (this.#members === undefined) return false;
     this.#members.add(this.#value.hashCodeOf(member), member, score);
-    if (this.#members.count === BULK_MEMBERS_MAX) this.end();
+    if (this.#members.count === BULK_MEMBERS_MAX && !isLoadedWhole(this.#into)) runToEnd(this.end());
     return true;
   }
 
-  end(): void {
+  *end(): Steps {
     this.#into.rejectIfEmpty();
     const members = this.#members;
     if (members === undefined) return;
     this.#members = undefined;
-    const order = members.sorted();
-    for (let at = 1; at < order.length; at += 1) {
-      if (compareBytes(members.nameOf(order[at - 1] as number), members.nameOf(order[at] as number)) === 0)
-        badFormat(MEMBER_TWICE);
-    }
-    this.#load(members, order);
+    const stepElements = stepElementsOf(this.#into.context);
+    const order = yield* members.sortedInSteps(stepElements);
+    let at = 0;
+    yield* repeat(stepElements, () => {
+      at += 1;
+      if (at === order.length) return false;
+      const [one, other] = [order[at - 1] as number, order[at] as number];
+      const mayBeSame = members.commonBytes(one, other) >= HASH_BYTES;
+      if (mayBeSame && compareBytes(members.nameOf(one), members.nameOf(other)) === 0) badFormat(MEMBER_TWICE);
+      return true;
+    });
+    yield* this.#load(members, order, stepElements);
   }
 }
 
-type Load = (members: ElementBatch, order: ReturnType<ElementBatch["sorted"]>) => void;
+type Load = (members: ElementBatch, order: Uint32Array, stepElements: number) => Steps;

@@ -23,15 +23,17 @@ export class Restoration {
   readonly context: CommandContext;
   readonly slot: Slot;
   readonly key: Uint8Array;
+  readonly payload: Uint8Array;
   #elements = 0;
   #records = 0;
   #bytes = 0;
   #expandedBytes = 0;
 
-  constructor(context: CommandContext, slot: Slot, key: Uint8Array) {
+  constructor(context: CommandContext, slot: Slot, key: Uint8Array, payload: Uint8Array) {
     this.context = context;
     this.slot = slot;
     this.key = key;
+    this.payload = payload;
   }
 
   /** Accounts for a string that is about to be decompressed. */

@@ -30,14 +30,16 @@ export const setType: StoredType = {
   },
   restore(into) {
     const set = into.create(SET);
-    const loader = new MemberLoader(into, set, 0, (members, order) => set.tree.bulkLoad(members, order));
+    const loader = new MemberLoader(into, set, 0, (members, order, step) =>
+      set.tree.bulkLoadInSteps(members, order, step),
+    );
     return {
       member(bytes) {
         if (loader.add(bytes)) return;
         if (set.seek(bytes)) badFormat(MEMBER_TWICE);
         set.insert(bytes, EMPTY_BYTES);
       },
-      end: () => loader.end(),
+      remainingSteps: () => loader.end(),
       save: (expiresAtMs) => into.save(set, expiresAtMs),
     };
   },

@@ -1,10 +1,10 @@
-import { runToEnd } from "../../../base/index.ts";
+import { repeat, runToEnd } from "../../../base/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import type { Collection } from "../families/collections/collection.ts";
 import { MEMBER_WORK_BYTES } from "../families/collections/rehash.ts";
 import { SORTED_SET } from "../families/collections/types.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../families/sorted-sets/score.ts";
-import { inOrderOfScores, SortedSet } from "../families/sorted-sets/sorted-set.ts";
+import { SortedSet } from "../families/sorted-sets/sorted-set.ts";
 import { MEMBER_TWICE, MemberLoader } from "./member-loader.ts";
 import { badFormat } from "./restoration.ts";
 import type { StoredType, StoredValue } from "./stored-type.ts";
@@ -24,9 +24,14 @@ export const sortedSetType: StoredType = {
   },
   restore(into) {
     const value = into.create(SORTED_SET);
-    const loader = new MemberLoader(into, value, SCORE_KEY_BYTES, (members) =>
-      runToEnd(new SortedSet(value).fillByScore(inOrderOfScores(members))),
-    );
+    const loader = new MemberLoader(into, value, SCORE_KEY_BYTES, function* (members, _order, stepElements) {
+      const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
+      yield* repeat(stepElements, () => {
+        byScore.add(members.valueOf(byScore.count), members.nameOf(byScore.count));
+        return byScore.count < members.count;
+      });
+      yield* new SortedSet(value).fillByScore(byScore);
+    });
     return {
       scored(member, score) {
         if (loader.add(member, scoreKey(score))) return;
@@ -34,7 +39,7 @@ export const sortedSetType: StoredType = {
         if (sorted.scoreOf(member) !== undefined) badFormat(MEMBER_TWICE);
         sorted.set(member, score, undefined);
       },
-      end: () => loader.end(),
+      remainingSteps: () => loader.end(),
       save: (expiresAtMs) => into.save(value, expiresAtMs),
     };
   },

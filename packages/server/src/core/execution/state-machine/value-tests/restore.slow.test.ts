@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { latin1Bytes } from "../../../base/index.ts";
+import { firstLevelOf, LEVEL_NEWEST, latin1Bytes } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { encodeValue, type ValueSource } from "../../../rdb/index.ts";
 import { RdbOutput } from "../../../rdb/output.ts";
@@ -72,12 +72,32 @@ test("RESTORE begins again if the row that it replaces is evicted between two ti
   expect(replica.machine.hasUnlinkedPages).toBe(true);
 });
 
-test.each(["set", "zset"] as const)("a member that a %s has twice is also found after the bulk load", (type) => {
-  const [entries, replica] = [new Entries().raise(), new Replica(LARGE_CACHE)];
+const LEVELS = [firstLevelOf("bulkLoadsWholeRestores") - 1, LEVEL_NEWEST];
+const SETS = (["set", "zset"] as const).flatMap((type) => LEVELS.map((level) => [type, level] as const));
+
+test.each(SETS)("a member that a %s has twice is also found after the first members, at level %i", (type, level) => {
+  const [entries, replica] = [new Entries().raise(level), new Replica(LARGE_CACHE)];
   const members = [...names(BULK_MEMBERS_MAX), ...names(1)];
   entries.addWords("restore", "k", "0", encodeValue(valueOf(type, members), "redis"));
   replica.apply(entries);
   expect([lastReplyOf(replica), replica.read("exists k")]).toEqual([expect.stringMatching(/member twice/), "0"]);
+});
+
+test.each(["set", "zset"] as const)("a %s that is bulk-loaded whole has the same members in fewer pages", (type) => {
+  const payload = encodeValue(valueOf(type, names(2 * BULK_MEMBERS_MAX)), "redis");
+  const [inserted, loaded] = LEVELS.map((level) => {
+    const [entries, replica] = [new Entries().raise(level), new Replica(LARGE_CACHE)];
+    entries.addWords("restore", "k", "0", payload);
+    replica.apply(entries);
+    const members = replica.read(type === "set" ? "smembers k" : "zrange k 0 -1 withscores");
+    return {
+      members,
+      found: replica.read(`${type === "set" ? "smismember" : "zmscore"} k m9999 x`),
+      bytes: Number(replica.read("memory usage k samples 0")),
+    };
+  });
+  expect({ ...loaded, bytes: 0 }).toEqual({ ...inserted, bytes: 0 });
+  expect(loaded?.bytes).toBeLessThan(inserted?.bytes as number);
 });
 
 test("a group's name that is longer than any string of JavaScript is rejected, and the replica goes on", () => {

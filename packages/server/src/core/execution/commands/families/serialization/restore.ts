@@ -34,7 +34,7 @@ export function* restoreValue(
   const payload = yield* openPayloadInSteps(bytes, rulesAt(context.level), charge);
   if (payload === undefined) throw new ReplyError(BAD_PAYLOAD);
   try {
-    const into = new Restoration(context, slot, key);
+    const into = new Restoration(context, slot, key, bytes);
     const type = payloadTypeOf(payload, rulesAt(context.level).hasJsonAndBloomFilters);
     const builder = STORED_TYPES[type].restore(into);
     yield* decodeValue(payload, visitorOf(builder, charge), (expanded) => into.expand(expanded));

@@ -17,7 +17,7 @@ const oldKey = new Uint8Array(SCORE_KEY_BYTES);
 const newKey = new Uint8Array(SCORE_KEY_BYTES);
 
 /** Takes members whose values are score keys, and returns them with those scores as their keys, still unsorted. */
-export function inOrderOfScores(members: ElementBatch): ElementBatch {
+function inOrderOfScores(members: ElementBatch): ElementBatch {
   const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
   for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.nameOf(at));
   return byScore;
