@@ -9,6 +9,7 @@ import { valkeyVersion } from "../../packages/server/src/core/execution/commands
 import {
   ChunkedValue,
   type DataRecord,
+  digestOf,
   type Existing,
   openSource,
   readStore,
@@ -126,6 +127,40 @@ test.each(["-set -restore -eval -getrange +sherd.mrestore", "-sherd.mrestore -sh
   },
 );
 
+test.skipIf(valkeyVersion() === undefined)("small collections are the same with and without DUMP", async () => {
+  const { port: from, connection } = await startRedis("valkey-server");
+  const many = Array.from({ length: 600 }, (_, at) => `member-${at}`);
+  for (const command of [
+    ["HSET", "hash", "b", "1", "a", "x".repeat(200)],
+    ["HSET", "expiring", "a", "1", "b", "2"],
+    ["HPEXPIREAT", "expiring", String(EXPIRY_MS), "FIELDS", "1", "a"],
+    ["SADD", "integers", "-5", "9007199254740993"],
+    ["RPUSH", "list", ...many],
+    ["ZADD", "zset", "0.1", "a", "-inf", "b", "1e300", "c"],
+    ["PEXPIREAT", "zset", String(EXPIRY_MS)],
+    ["XADD", "stream", "1-1", "f", "v"],
+  ])
+    await connection.call(command);
+  const read = (): Promise<string[]> =>
+    Store.using({ host: "127.0.0.1", port: from }, { timeoutMs: 60_000, notify: () => undefined }, async (store) => {
+      const found: string[] = [];
+      await readStore(store, {
+        async take(records) {
+          for (const one of records) found.push(`${textOf(one.key)} ${digestOf(one.value, 0)} ${one.expiresAtMs}`);
+        },
+        leaveOut: async ({ reason }) => void found.push(reason),
+      });
+      return found.sort();
+    });
+  const dumped = await read();
+  const statistics = textOf(await connection.call(["INFO", "commandstats"]));
+  expect(statistics).toContain("cmdstat_dump:calls=5,");
+  expect(statistics).not.toMatch(/cmdstat_(lrange|smembers|zrange):/);
+  await connection.call(["ACL", "SETUSER", "default", "-dump"]);
+  expect(dumped).toHaveLength(6);
+  expect(await read()).toEqual(dumped);
+});
+
 test("a key that a batch cannot store is stored or reported by itself, and a repeated key keeps its order", async () => {
   const records = [record("twice", ["a", "a"]), record("k", "small"), record("k", "x".repeat(5_000))];
   await write("+@all", "replace", records);
@@ -148,9 +183,10 @@ test("a batch is right and sends each key's events, also if its keys are no long
   await cluster.awaitPropagation();
   listener.send(["PSUBSCRIBE", "__keyspace@0__:*"], () => undefined);
   await expect.poll(() => events).toHaveLength(1);
-  smallValue.begin("set", 0);
-  smallValue.add(Buffer.from("m"));
-  const [set, text] = [smallValue.end(), smallValue.ofString(Buffer.from("v"), EXPIRY_MS)];
+  const writer = new smallValue.Writer();
+  writer.begin("set", 0);
+  writer.add(Buffer.from("m"));
+  const [set, text] = [writer.end(), smallValue.ofString(Buffer.from("v"), EXPIRY_MS)];
   for (const [one, other] of [
     ["a", "b"],
     ["{c}1", "{c}2"],

@@ -305,11 +305,15 @@ function finishAggregate(open: OpenAggregate): RespValue {
 
 const text = (bytes: Uint8Array, from: number, to: number): string => decoder.decode(bytes.subarray(from, to));
 
-const isOk = (bytes: Uint8Array, from: number, to: number): boolean =>
-  to - from === 2 && bytes[from] === 0x4f && bytes[from + 1] === 0x4b;
+function isText(bytes: Uint8Array, from: number, to: number, ascii: string): boolean {
+  if (to - from !== ascii.length) return false;
+  for (let i = 0; i < ascii.length; i += 1) if (bytes[from + i] !== ascii.charCodeAt(i)) return false;
+  return true;
+}
 
+/** The most frequent replies need no decoder. */
 const simple = (bytes: Uint8Array, from: number, to: number): string =>
-  isOk(bytes, from, to) ? "OK" : text(bytes, from, to);
+  isText(bytes, from, to, "OK") ? "OK" : isText(bytes, from, to, "QUEUED") ? "QUEUED" : text(bytes, from, to);
 
 /** Fast path: parses 1 to 15 decimal digits without creating a string. Returns -1 for any other input. */
 function digits(bytes: Uint8Array, from: number, to: number): number {

@@ -58,12 +58,13 @@ function smallValueOf(draw: CommandGenerator): string {
   const type = draw.one("string", "hash", "list", "set", "zset") as smallValue.Type;
   const expiresAtMs = Number(draw.one(...FIELD_TIMES));
   if (type === "string") return latin1(smallValue.ofString(latin1Bytes(draw.value()), expiresAtMs));
-  smallValue.begin(type, expiresAtMs);
+  const writer = new smallValue.Writer();
+  writer.begin(type, expiresAtMs);
   for (let left = 1 + draw.below(draw.below(4) === 0 ? ELEMENTS_MAX : 8); left > 0; left -= 1) {
-    smallValue.add(latin1Bytes(`member-${draw.below(50) === 0 ? 1 : left}`));
-    if (smallValue.partsPerElement(type) === 2) smallValue.add(latin1Bytes(String(draw.below(50))));
+    writer.add(latin1Bytes(`member-${draw.below(50) === 0 ? 1 : left}`));
+    if (smallValue.partsPerElement(type) === 2) writer.add(latin1Bytes(String(draw.below(50))));
   }
-  return latin1(smallValue.end());
+  return latin1(writer.end());
 }
 
 export const SERIALIZATION_ARGUMENTS: Readonly<Record<string, Arguments>> = {

@@ -1,5 +1,3 @@
-import { u32At } from "../base/index.ts";
-
 export const CHECKSUM_BYTES = 8;
 
 /** The Jones polynomial 0xad93d23594c935a9 with its bits reversed. */
@@ -26,34 +24,36 @@ function buildTables(): Int32Array {
   return tables;
 }
 
+const xorOf = (a: number, b: number, c: number, d: number): number =>
+  (TABLES[a] as number) ^ (TABLES[b] as number) ^ (TABLES[c] as number) ^ (TABLES[d] as number);
+
 /** The running CRC-64 that RDB files and DUMP payloads end with. Libraries offer only other polynomials. */
 export class Crc64 {
   #low = 0;
   #high = 0;
 
   update(bytes: Uint8Array): this {
-    let low = this.#low;
-    let high = this.#high;
+    // The long loop comes last, because V8 deoptimizes at each call if code that has not run yet follows it.
     let at = 0;
-    for (; at + 8 <= bytes.length; at += 8) {
-      const first = low ^ u32At(bytes, at);
-      const second = high ^ u32At(bytes, at + 4);
-      low = 0;
-      high = 0;
-      for (let byte = 0; byte < 4; byte += 1) {
-        const one = (7 - byte) * 512 + 2 * ((first >>> (8 * byte)) & 0xff);
-        const other = (3 - byte) * 512 + 2 * ((second >>> (8 * byte)) & 0xff);
-        low ^= (TABLES[one] as number) ^ (TABLES[other] as number);
-        high ^= (TABLES[one + 1] as number) ^ (TABLES[other + 1] as number);
-      }
+    for (; at < bytes.length % 8; at += 1) {
+      const entry = 2 * ((this.#low ^ (bytes[at] as number)) & 0xff);
+      this.#low = ((this.#low >>> 8) | (this.#high << 24)) ^ (TABLES[entry] as number);
+      this.#high = (this.#high >>> 8) ^ (TABLES[entry + 1] as number);
     }
-    for (; at < bytes.length; at += 1) {
-      const entry = 2 * ((low ^ (bytes[at] as number)) & 0xff);
-      low = ((low >>> 8) | (high << 24)) ^ (TABLES[entry] as number);
-      high = (high >>> 8) ^ (TABLES[entry + 1] as number);
+    for (; at < bytes.length; at += 8) {
+      const low = this.#low;
+      const high = this.#high;
+      const a = 7 * 512 + 2 * ((low & 0xff) ^ (bytes[at] as number));
+      const b = 6 * 512 + 2 * (((low >>> 8) & 0xff) ^ (bytes[at + 1] as number));
+      const c = 5 * 512 + 2 * (((low >>> 16) & 0xff) ^ (bytes[at + 2] as number));
+      const d = 4 * 512 + 2 * ((low >>> 24) ^ (bytes[at + 3] as number));
+      const e = 3 * 512 + 2 * ((high & 0xff) ^ (bytes[at + 4] as number));
+      const f = 2 * 512 + 2 * (((high >>> 8) & 0xff) ^ (bytes[at + 5] as number));
+      const g = 512 + 2 * (((high >>> 16) & 0xff) ^ (bytes[at + 6] as number));
+      const h = 2 * ((high >>> 24) ^ (bytes[at + 7] as number));
+      this.#low = xorOf(a, b, c, d) ^ xorOf(e, f, g, h);
+      this.#high = xorOf(a + 1, b + 1, c + 1, d + 1) ^ xorOf(e + 1, f + 1, g + 1, h + 1);
     }
-    this.#low = low;
-    this.#high = high;
     return this;
   }
 

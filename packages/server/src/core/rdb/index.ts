@@ -21,6 +21,7 @@ export {
   encodeFunctions,
   encodeValue,
   encodeValueInSteps,
+  isPlainPayload,
   openPayload,
   openPayloadInSteps,
   type Payload,

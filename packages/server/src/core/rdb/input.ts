@@ -171,18 +171,24 @@ export class RdbInput {
     if (this.#endsStep()) yield;
     const short = this.#shortString();
     if (short !== undefined) return short;
-    const header = yield* this.#stringHeader();
+    let header = this.#stringHeader();
+    for (; header === undefined; header = this.#stringHeader()) yield;
     if (header instanceof Uint8Array) return header;
     if (header.length > lengthMax) invalid(`an element has ${header.length} bytes, and the limit is ${lengthMax}`);
-    return yield* this.#stringBody(header);
+    const stored = header.packedLength ?? header.length;
+    return unpacked(this.#lacks(stored) ? yield* this.bytes(stored) : this.#take(stored), header);
   }
 
   /** Works like `string` for a string of any length, and takes bounded memory. */
   *pieces(take: (piece: Uint8Array) => void): Decoding<void> {
-    const header = this.#shortString() ?? (yield* this.#stringHeader());
+    if (this.#endsStep()) yield;
+    let header = this.#stringHeader();
+    for (; header === undefined; header = this.#stringHeader()) yield;
     if (header instanceof Uint8Array) return take(header);
     const { length, packedLength } = header;
-    if (length <= PIECE_BYTES) return take(yield* this.#stringBody(header));
+    const stored = packedLength ?? length;
+    if (length <= PIECE_BYTES)
+      return take(unpacked(this.#lacks(stored) ? yield* this.bytes(stored) : this.#take(stored), header));
     if (packedLength !== undefined) return yield* this.#decompressInPieces(packedLength, length, take);
     for (let left = length; left > 0; left -= PIECE_BYTES) take(yield* this.bytes(Math.min(left, PIECE_BYTES)));
   }
@@ -195,34 +201,34 @@ export class RdbInput {
     return this.#take(length);
   }
 
-  /** Returns the string itself if it is stored as an integer. */
-  *#stringHeader(): Decoding<StringHeader | Uint8Array> {
-    while (this.#lacks(1)) yield;
+  /** Returns the string itself if it is stored as an integer. Consumes nothing until the whole header has arrived. */
+  #stringHeader(): StringHeader | Uint8Array | undefined {
+    const start = this.#at;
+    const header = this.#takeStringHeader();
+    if (header === undefined) this.#at = start;
+    return header;
+  }
+
+  #takeStringHeader(): StringHeader | Uint8Array | undefined {
+    if (this.#lacks(1)) return undefined;
     const first = this.#bytes[this.#at] as number;
-    if (first < Prefix.int8) return { length: yield* this.length(), packedLength: undefined };
+    if (first < Prefix.int8)
+      return this.#lacksLength() ? undefined : { length: this.#takeLength(), packedLength: undefined };
     this.#at += 1;
     if (first < Prefix.lzf) {
       const size = 1 << (first - Prefix.int8);
-      while (this.#lacks(size)) yield;
-      return digitsOf(signedAt(this.#bytes, this.#skip(size), size));
+      return this.#lacks(size) ? undefined : digitsOf(signedAt(this.#bytes, this.#skip(size), size));
     }
     if (first !== Prefix.lzf) invalid("a string has an unknown encoding");
-    const packedLength = yield* this.length();
-    const length = yield* this.length();
+    if (this.#lacksLength()) return undefined;
+    const packedLength = this.#takeLength();
+    if (this.#lacksLength()) return undefined;
+    const length = this.#takeLength();
     if (length > packedLength * LZF_RATIO_MAX || packedLength > 2 * length)
       invalid("a compressed string has an impossible length");
     if (this.#hasEnded) this.#lacks(packedLength);
     this.#onExpand(length);
     return { length, packedLength };
-  }
-
-  *#stringBody({ length, packedLength }: StringHeader): Decoding<Uint8Array> {
-    if (packedLength === undefined) return yield* this.bytes(length);
-    const packed = yield* this.bytes(packedLength);
-    const decoder = new LzfDecoder(smallBytes(length));
-    if (decoder.decode(packed, 0, packedLength, length) < packedLength || decoder.length < length)
-      invalid(WRONG_LENGTH);
-    return decoder.output;
   }
 
   /** The decoder's buffer holds the window of earlier output, followed by the next piece. */
@@ -249,6 +255,13 @@ export class RdbInput {
 }
 
 const WRONG_LENGTH = "a compressed string does not have the length that it says";
+
+function unpacked(stored: Uint8Array, { length, packedLength }: StringHeader): Uint8Array {
+  if (packedLength === undefined) return stored;
+  const decoder = new LzfDecoder(smallBytes(length));
+  if (decoder.decode(stored, 0, packedLength, length) < packedLength || decoder.length < length) invalid(WRONG_LENGTH);
+  return decoder.output;
+}
 
 /** A payload is checked and decoded in steps of about this much input. */
 export const STEP_BYTES: number = 16 * 1024;

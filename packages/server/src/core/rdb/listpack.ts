@@ -25,7 +25,7 @@ export interface Elements {
 }
 
 /** The number of 7-bit groups in an element's size. */
-const groupsOf = (size: number): number => Math.max(1, Math.ceil((32 - Math.clz32(size)) / 7));
+const groupsOf = (size: number): number => (size < 128 ? 1 : Math.ceil((32 - Math.clz32(size)) / 7));
 
 /**
  * If a size takes two or more 7-bit groups and all their bits are set, older servers such as Redis 7.0 write an extra
@@ -49,16 +49,17 @@ export class ListpackReader implements Elements {
   }
 
   next(): Uint8Array {
-    const element = this.#element();
+    const element = this.element();
     return typeof element === "object" ? element : digitsOf(element);
   }
 
   integer(): Integer {
-    const element = this.#element();
+    const element = this.element();
     return typeof element === "object" ? invalid("a listpack has a string in place of a number") : element;
   }
 
-  #element(): Uint8Array | Integer {
+  /** Works like `next`, but does not turn an integer into its digits. */
+  element(): Uint8Array | Integer {
     const bytes = this.#bytes;
     const at = this.#at;
     const first = bytes[at] as number;

@@ -1,4 +1,4 @@
-import { copyPart } from "../base/index.ts";
+import { copyPart, smallBytes } from "../base/index.ts";
 import { invalid } from "./format.ts";
 
 /*
@@ -40,7 +40,7 @@ export class LzfDecoder {
       if (end > to) break;
       const count = isLiteral ? first + 1 : (first >>> 5) + 2 + (isLong ? (input[at + 1] as number) : 0);
       if (length + count > output.length) invalid("a compressed string is longer than it says");
-      if (isLiteral) copyPart(output, length, input, at + 1, end);
+      if (isLiteral) for (let i = 0; i < count; i += 1) output[length + i] = input[at + 1 + i] as number;
       else {
         const distance = ((first & 0x1f) << 8) + (input[end - 1] as number) + 1;
         if (distance > length) invalid("a compressed string refers to bytes before its start");
@@ -63,33 +63,40 @@ export function lzfCompress(input: Uint8Array): Uint8Array | undefined {
   const bits = Math.min(TABLE_BITS_MAX, 32 - Math.clz32(input.length));
   positions.fill(0, 0, 1 << bits);
   const lengthMax = input.length - (input.length >>> 3);
-  const output = new Uint8Array(lengthMax + LITERALS_MAX + 4);
+  const output = smallBytes(lengthMax + LITERALS_MAX + 4);
   let length = 0;
   let literalsFrom = 0;
-  const endLiterals = (end: number): void => {
-    if (end === literalsFrom) return;
-    output[length] = end - literalsFrom - 1;
-    copyPart(output, length + 1, input, literalsFrom, end);
-    length += 1 + end - literalsFrom;
-    literalsFrom = end;
-  };
   for (let at = 0; at < input.length && length <= lengthMax; ) {
-    const three = ((input[at] as number) << 16) | ((input[at + 1] ?? 0) << 8) | (input[at + 2] ?? 0);
-    const hash = Math.imul(three, 0x9e3779b1) >>> (32 - bits);
-    const earlier = (positions[hash] as number) - 1;
-    positions[hash] = at + 1;
+    const earlier = at + MATCH_MIN <= input.length ? swapPosition(input, at, bits) : -1;
     const count = earlier >= 0 && at - earlier <= WINDOW_BYTES ? matchLength(input, earlier, at) : 0;
-    if (count < MATCH_MIN) {
+    if (count >= MATCH_MIN) {
+      length = putMatch(output, putLiterals(output, length, input, literalsFrom, at), at - earlier - 1, count - 2);
+      at += count;
+    } else {
       at += 1;
-      if (at - literalsFrom === LITERALS_MAX || at === input.length) endLiterals(at);
-      continue;
+      if (at - literalsFrom < LITERALS_MAX && at < input.length) continue;
+      length = putLiterals(output, length, input, literalsFrom, at);
     }
-    endLiterals(at);
-    length = putMatch(output, length, at - earlier - 1, count - 2);
-    at += count;
     literalsFrom = at;
   }
   return length <= lengthMax ? output.subarray(0, length) : undefined;
+}
+
+/** Records the position of three bytes, and returns the previous one with their hash, or -1. */
+function swapPosition(input: Uint8Array, at: number, bits: number): number {
+  const three = ((input[at] as number) << 16) | ((input[at + 1] as number) << 8) | (input[at + 2] as number);
+  const hash = Math.imul(three, 0x9e3779b1) >>> (32 - bits);
+  const earlier = (positions[hash] as number) - 1;
+  positions[hash] = at + 1;
+  return earlier;
+}
+
+/** Returns the offset after the token, of which there is none for an empty range. */
+function putLiterals(output: Uint8Array, at: number, input: Uint8Array, from: number, to: number): number {
+  if (from === to) return at;
+  output[at] = to - from - 1;
+  copyPart(output, at + 1, input, from, to);
+  return at + 1 + to - from;
 }
 
 function matchLength(input: Uint8Array, earlier: number, at: number): number {

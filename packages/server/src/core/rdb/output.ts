@@ -1,4 +1,4 @@
-import { ByteWriter, latin1, putU32BigEndian } from "../base/index.ts";
+import { ByteWriter, putU32BigEndian } from "../base/index.ts";
 import { Prefix } from "./format.ts";
 import type { Integer } from "./integers.ts";
 import { lzfCompress } from "./lzf.ts";
@@ -7,14 +7,22 @@ import { lzfCompress } from "./lzf.ts";
 const COMPRESSED_BYTES_MIN = 64;
 /** The length of -2147483648. */
 const INT32_DIGITS_MAX = 11;
+const MINUS = 0x2d;
+const DIGIT_ZERO = 0x30;
 
 /** Returns the 32-bit integer that has exactly this decimal form, if there is one. */
 function int32Of(bytes: Uint8Array): number | undefined {
-  const last = bytes[bytes.length - 1];
-  if (bytes.length > INT32_DIGITS_MAX || last === undefined || last < 0x30 || last > 0x39) return undefined;
-  const text = latin1(bytes);
-  const value = Number(text) | 0;
-  return String(value) === text ? value : undefined;
+  if (bytes.length === 0 || bytes.length > INT32_DIGITS_MAX) return undefined;
+  const isNegative = bytes[0] === MINUS;
+  let magnitude = 0;
+  for (let at = isNegative ? 1 : 0; at < bytes.length; at += 1) {
+    const digit = (bytes[at] as number) - DIGIT_ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    magnitude = magnitude * 10 + digit;
+    if (magnitude === 0 && bytes.length > 1) return undefined;
+  }
+  const value = isNegative ? -magnitude : magnitude;
+  return (value | 0) === value && !(isNegative && magnitude === 0) ? value : undefined;
 }
 
 /** Writes the primitives of RDB. */

@@ -112,6 +112,15 @@ export function payloadTypeOf({ body, vendor }: Payload, acceptsModules = true):
   );
 }
 
+/**
+ * Whether a payload is certain to hold a whole value without field TTLs. Other servers give their own meanings to the
+ * later type bytes. A server that `hasFieldTtls` may omit them if it writes a version that cannot hold them.
+ */
+export const isPlainPayload = (bytes: Uint8Array, hasFieldTtls: boolean): boolean =>
+  bytes.length > FOOTER_BYTES &&
+  (bytes[0] as number) <= Type.setListpack &&
+  (!hasFieldTtls || u16At(bytes, bytes.length - FOOTER_BYTES) >= Version.redisFieldTtls);
+
 /** Decodes a payload of DUMP, and yields between steps. Throws InvalidRdb. For `onExpand`, see `RdbInput`. */
 export function decodeValue(
   payload: Payload,

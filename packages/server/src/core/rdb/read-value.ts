@@ -92,7 +92,11 @@ function* readScored(input: RdbInput, type: number, visitor: ValueVisitor): Deco
   if (type === Type.zsetZiplist || type === Type.zsetListpack) {
     const bytes = yield* input.string();
     const elements = type === Type.zsetZiplist ? new ZiplistReader(bytes) : new ListpackReader(bytes);
-    while (!elements.isAtEnd) take(elements.next(), parseScore(elements.next()));
+    while (!elements.isAtEnd) {
+      const member = elements.next();
+      const score = elements instanceof ListpackReader ? elements.element() : elements.next();
+      take(member, typeof score === "object" ? parseScore(score) : Number(score));
+    }
     return;
   }
   for (let left = yield* input.length(); left > 0; left -= 1)

@@ -143,8 +143,10 @@ export { whyItemTooLarge } from "./types/sizes.ts";
 export { replicatedDigestOf } from "./types/stream.ts";
 export { digestOf, sourceOf, transferTypeOf } from "./types/table.ts";
 export type { LeafCheck, ValueCheck } from "./types/transfer-type.ts";
+export { Packer } from "./values/packer.ts";
 export { addStream, type Entry, idText, type Pending } from "./values/stream-steps.ts";
 export {
+  asSparse,
   ChunkedValue,
   disposeValue,
   fieldExpiryOf,

@@ -9,7 +9,7 @@ import {
   type ValueVisitor,
 } from "../../core/rdb/index.ts";
 import { describeBytes } from "../../remote/types.ts";
-import { CodeCheck, type DataRecord, LeftOut, textOf } from "../data/index.ts";
+import { CodeCheck, type DataRecord, LeftOut, Packer, textOf } from "../data/index.ts";
 import type { ByteStream } from "./byte-stream.ts";
 import { ValueCollector } from "./to-value.ts";
 
@@ -102,6 +102,7 @@ class RecordCollector implements FileVisitor {
   lastKey: Uint8Array | undefined;
   readonly #options: Required<Omit<ReadOptions, "take">> & ReadOptions;
   readonly #mapFieldExpiry = (ms: number): number => this.#options.mapExpiry(ms, "field");
+  readonly #packer = new Packer();
   #open: OpenKey | undefined;
   #complete: OpenKey[] = [];
   #codeBytes = 0;
@@ -161,7 +162,7 @@ class RecordCollector implements FileVisitor {
       given.expiresAtMs === undefined
         ? given
         : { database: given.database, key: given.key, expiresAtMs: mapExpiry(given.expiresAtMs, "key") };
-    const value = new ValueCollector(type, isKept, this.#mapFieldExpiry);
+    const value = new ValueCollector(type, isKept ? this.#packer : undefined, this.#mapFieldExpiry);
     if (given.key.length > KEY_BYTES_MAX) value.problem = `the key is longer than ${KEY_BYTES_MAX} bytes`;
     if ((database ?? 0) >= DATABASES) value.problem = `only databases 0 to ${DATABASES - 1} are supported`;
     this.lastKey = given.key;
@@ -173,6 +174,7 @@ class RecordCollector implements FileVisitor {
     const open = this.#open as OpenKey;
     const { header, database, value } = open;
     this.#open = undefined;
+    value.end();
     if (database === undefined || (value.isEmpty && problem === undefined)) return;
     if (problem !== undefined) value.problem = problem;
     if (value.problem !== undefined) {

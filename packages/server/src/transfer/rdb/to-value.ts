@@ -1,12 +1,14 @@
-import { EMPTY_BYTES, latin1Bytes, STRING_BYTES_MAX } from "../../core/base/index.ts";
+import { latin1Bytes, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { StreamEntry, StreamGroup, StreamState, ValueType, ValueVisitor } from "../../core/rdb/index.ts";
 import {
   addStream,
+  asSparse,
   ChunkedValue,
   type Entry,
   filled,
   type Item,
   idText,
+  type Packer,
   type Pending,
   SCRIPT_COMMAND_WORDS_MAX,
   scoreText,
@@ -19,6 +21,9 @@ import {
 /** The step of a stream entry has its name and its id before the fields. */
 const ENTRY_WORDS_MAX = SCRIPT_COMMAND_WORDS_MAX - 2;
 
+/** No item of this size is too large, which saves most items a closer look. */
+const SHORT_ITEM_BYTES = 64 * 1024;
+
 /** Turns a value of an RDB file into that of a record, or only checks whether it can be stored. */
 export class ValueCollector implements ValueVisitor {
   /** Why the value cannot be stored, if it cannot. */
@@ -26,42 +31,63 @@ export class ValueCollector implements ValueVisitor {
   /** Redis ignores a collection without elements. */
   isEmpty = true;
   readonly #type: ValueType;
-  readonly #items: ChunkedValue | undefined;
+  readonly #keeps: boolean;
   readonly #mapFieldExpiry: (ms: number) => number;
+  /** Has a collection until `end`. */
+  #packer: Packer | undefined;
+  #items: ChunkedValue | undefined;
   #stringBytes = 0;
-  #lastPiece: Uint8Array = EMPTY_BYTES;
+  /** A string needs no items while it has one piece. */
+  #onlyPiece: Uint8Array | undefined;
   #stream: StreamState | undefined;
 
-  /** Without `keeps`, `finish` must not be called. */
-  constructor(type: ValueType, keeps: boolean, mapFieldExpiry: (ms: number) => number) {
+  /** Without a `packer`, nothing is kept and `finish` must not be called. */
+  constructor(type: ValueType, packer: Packer | undefined, mapFieldExpiry: (ms: number) => number) {
     this.#type = type;
-    this.#items = keeps ? new ChunkedValue(type) : undefined;
+    this.#keeps = packer !== undefined;
     this.#mapFieldExpiry = mapFieldExpiry;
+    if (type !== "hash" && type !== "list" && type !== "set" && type !== "zset") return;
+    this.#packer = packer;
+    packer?.begin(type);
   }
 
   #add(item: Item): void {
     this.isEmpty = false;
     this.problem ??= whyItemTooLarge(item);
-    if (this.problem === undefined) this.#items?.add(item);
+    if (this.problem === undefined && this.#keeps) (this.#items ??= new ChunkedValue(this.#type)).add(item);
   }
 
   piece(bytes: Uint8Array): void {
-    this.#lastPiece = bytes;
     this.#stringBytes += bytes.length;
+    if (this.isEmpty && this.#type === "string") {
+      this.isEmpty = false;
+      this.#onlyPiece = bytes;
+      return;
+    }
     if (this.#stringBytes > STRING_BYTES_MAX) this.problem ??= `the string is longer than ${STRING_BYTES_MAX} bytes`;
+    if (this.#onlyPiece !== undefined) this.#add([this.#onlyPiece]);
+    this.#onlyPiece = undefined;
     this.#add([bytes]);
   }
 
   member(bytes: Uint8Array): void {
-    this.#add([bytes]);
+    this.isEmpty = false;
+    if (bytes.length > SHORT_ITEM_BYTES) this.problem ??= whyItemTooLarge([bytes]);
+    if (this.problem === undefined) this.#packer?.member(bytes);
   }
 
   scored(member: Uint8Array, score: number): void {
-    this.#add(this.#items === undefined ? [member] : [member, latin1Bytes(scoreText(score))]);
+    this.isEmpty = false;
+    if (member.length > SHORT_ITEM_BYTES) this.problem ??= whyItemTooLarge([member, latin1Bytes(scoreText(score))]);
+    if (this.problem === undefined) this.#packer?.scored(member, score);
   }
 
-  field(name: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
-    this.#add(expiresAtMs === 0 ? [name, value] : withFieldExpiry([name, value], this.#mapFieldExpiry(expiresAtMs)));
+  field(name: Uint8Array, value: Uint8Array, givenMs: number): void {
+    this.isEmpty = false;
+    const expiresAtMs = givenMs === 0 ? 0 : this.#mapFieldExpiry(givenMs);
+    if (name.length + value.length > SHORT_ITEM_BYTES)
+      this.problem ??= whyItemTooLarge(withFieldExpiry([name, value], expiresAtMs));
+    if (this.problem === undefined) this.#packer?.field(name, value, expiresAtMs);
   }
 
   entry({ id, fields }: StreamEntry): void {
@@ -78,15 +104,24 @@ export class ValueCollector implements ValueVisitor {
     this.#stream = state;
   }
 
+  /** Frees the packer after the last element, for a caller that does not finish the value at once. */
+  end(): void {
+    this.#items ??= this.#packer?.end();
+    this.#packer = undefined;
+  }
+
   /** The caller disposes of the result. */
   finish(): Value | Promise<Value> {
-    const items = this.#items as ChunkedValue;
+    this.end();
+    if (this.#onlyPiece !== undefined) return asSparse(this.#onlyPiece) ?? this.#onlyPiece;
+    const items = this.#items ?? new ChunkedValue(this.#type);
     if (this.#stream !== undefined) return streamValue(items, this.#stream);
     if (this.#type !== "string" || items.chunkCount > 1 || items.isSparse) return items;
-    return items.count === 1 ? this.#lastPiece : Buffer.concat([...items.items()].flat());
+    return Buffer.concat([...items.items()].flat());
   }
 
   dispose(): void {
+    this.end();
     this.#items?.dispose();
   }
 }

@@ -9,7 +9,7 @@ import {
   toExpiryMs,
   withoutPause,
 } from "../../core/rdb/index.ts";
-import { type Command, disposeValue, sourceOf, textOf, type Value, type Word } from "../data/index.ts";
+import { type Command, disposeValue, Packer, sourceOf, textOf, type Value, type Word } from "../data/index.ts";
 import { ValueCollector } from "../rdb/index.ts";
 import type { Held, TtlHolder } from "./held-ttls.ts";
 
@@ -188,6 +188,8 @@ export function isIgnoredRepetition(words: Words): boolean {
   return keyword(rest[0]) === "*" && options.some(([name]) => keyword(name).startsWith("idmp"));
 }
 
+const packer = new Packer();
+
 /** The payload is encoded again, because it may have field TTLs, or an encoding that the target does not know. */
 async function restore(words: Words, context: Context): Promise<Command> {
   const { hold, target, origin } = context;
@@ -196,7 +198,7 @@ async function restore(words: Words, context: Context): Promise<Command> {
   let collector: ValueCollector | undefined;
   let value: Value;
   try {
-    collector = new ValueCollector(payloadTypeOf(payload), true, (ms) => hold(ms, "field"));
+    collector = new ValueCollector(payloadTypeOf(payload), packer, (ms) => hold(ms, "field"));
     withoutPause(decodeValue(payload, collector));
     if (collector.problem !== undefined) throw new Unsupported(collector.problem);
     value = await collector.finish();

@@ -1,6 +1,6 @@
 import { keySlot } from "@sherd/client";
 import { CHECKPOINT_PREFIX } from "../../core/archive/index.ts";
-import { databasesToRead, type Store, scanAllKeys, textOf } from "../data/index.ts";
+import { databasesToRead, type Store, scanAllKeys } from "../data/index.ts";
 
 export type SlotRanges = readonly (readonly [from: number, to: number])[];
 
@@ -19,8 +19,10 @@ export interface Scope {
 export const databaseIn = ({ only }: Scope, database: number): number | undefined =>
   only === undefined ? database : only.from === database ? only.to : undefined;
 
+const CHECKPOINT_PREFIX_BYTES = [...Buffer.from(CHECKPOINT_PREFIX)];
+
 export const isCheckpointKey = (key: Uint8Array): boolean =>
-  textOf(key.subarray(0, CHECKPOINT_PREFIX.length)) === CHECKPOINT_PREFIX;
+  key.length >= CHECKPOINT_PREFIX.length && CHECKPOINT_PREFIX_BYTES.every((byte, at) => key[at] === byte);
 
 function contains({ slots }: Scope, key: Uint8Array): boolean {
   if (isCheckpointKey(key)) return false;

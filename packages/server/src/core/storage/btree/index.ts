@@ -63,7 +63,16 @@ export { InPlaceCollection } from "./in-place-collection.ts";
 export { InPlaceTree } from "./in-place-tree.ts";
 export { fitsOneLeaf, InlineCollectionBuilder } from "./inline-collection.ts";
 export { type EntrySortKey, inspectPage, mayFollow, valuePrefixesOf } from "./inspection.ts";
-export { childrenOf, type Element, elementAt, isSameEntry, overflowOf, sortPrefixAt } from "./leaves.ts";
+export {
+  childrenOf,
+  type Element,
+  elementAt,
+  type InlineElement,
+  inlineElementsOf,
+  isSameEntry,
+  overflowOf,
+  sortPrefixAt,
+} from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";
 export type { OverflowPages } from "./overflow.ts";
 export { childAt, entryCountOf, heightOf, keyBytesOf, subtreeCountAt } from "./page.ts";

@@ -3,7 +3,14 @@
  */
 
 import { latin1 } from "../../base/index.ts";
-import { INLINE_NAME_BYTES_MAX, inlineName, overflowBytesAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
+import {
+  INLINE_NAME_BYTES_MAX,
+  inlineName,
+  inlineNameBytes,
+  overflowBytesAt,
+  overflowCountAt,
+  overflowPageAt,
+} from "./entry-body.ts";
 import { nameAt, type OverflowPages, valueAt } from "./overflow.ts";
 import { bodyAt, childAt, entryCountOf, entryHeaderAt, keyBytesOf } from "./page.ts";
 
@@ -35,6 +42,27 @@ export function elementAt(leaf: Uint8Array, entry: number, overflow: OverflowPag
   const header = entryHeaderAt(leaf, entry);
   const key = leaf.subarray(header, header + keyBytesOf(leaf));
   return { key, name: nameAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
+}
+
+/** The offsets of an element in its leaf. The name ends where the value begins. */
+export interface InlineElement {
+  readonly keyAt: number;
+  readonly nameAt: number;
+  readonly valueAt: number;
+  readonly end: number;
+}
+
+/** Locates all elements of a leaf. Returns undefined if one of them has overflow pages. */
+export function inlineElementsOf(leaf: Uint8Array): InlineElement[] | undefined {
+  const elements: InlineElement[] = [];
+  for (let entry = 0, count = entryCountOf(leaf); entry < count; entry += 1) {
+    const body = bodyAt(leaf, entry);
+    const nameBytes = inlineNameBytes(leaf, body);
+    if (nameBytes < 0) return undefined;
+    const end = bodyAt(leaf, entry + 1);
+    elements.push({ keyAt: entryHeaderAt(leaf, entry), nameAt: body + 2, valueAt: body + 2 + nameBytes, end });
+  }
+  return elements;
 }
 
 /**

@@ -31,19 +31,6 @@ export const pagesIn = (loaded: ReadonlyMap<number, Uint8Array>): OverflowPages 
   read: (number) => loaded.get(number) as Uint8Array,
   chargeCopy: () => undefined,
 });
-const NO_PAGES = pagesIn(new Map());
-
-/** The elements of a collection's first tree if they are all in its head row, and otherwise undefined. */
-export function inlineElementsOf(head: Uint8Array): Element[] | undefined {
-  const leaf = rootsOf(head)[0]?.leaf;
-  if (leaf === undefined) return undefined;
-  const elements: Element[] = [];
-  for (let entry = 0; entry < entryCountOf(leaf); entry += 1) {
-    if (overflowOf(leaf, entry) !== undefined) return undefined;
-    elements.push(elementAt(leaf, entry, NO_PAGES));
-  }
-  return elements;
-}
 
 /** Entries of leaves, and the overflow pages that they need. */
 interface EntryBatch {

@@ -1,4 +1,5 @@
-import { ByteWriter } from "../../../core/base/index.ts";
+import { ByteWriter, u16At } from "../../../core/base/index.ts";
+import { smallValue } from "../../../core/execution/commands/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
 import type { DataRecord } from "../record.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
@@ -51,8 +52,11 @@ export class LineBuffer {
     this.#ascii('{"key":');
     this.#bytes(key);
     if (value instanceof ChunkedValue) {
-      this.#ascii(`,"type":"${value.type}"`);
-      this.#items(value.type, ([] as Chunk).concat(...value.chunks()));
+      this.#ascii(',"type":"');
+      this.#ascii(value.type);
+      this.#out.u8(QUOTE);
+      if (value.packed !== undefined) this.#packedItems(value.packed);
+      else this.#items(value.type, ([] as Chunk).concat(...value.chunks()));
     } else {
       this.#ascii(',"value":');
       this.#bytes(value);
@@ -77,7 +81,22 @@ export class LineBuffer {
   }
 
   #end(expiresAtMs: number | undefined): void {
-    this.#ascii(expiresAtMs === undefined ? "}\n" : `,"expiresAtMs":${expiresAtMs}}\n`);
+    if (expiresAtMs !== undefined) {
+      this.#ascii(',"expiresAtMs":');
+      this.#ascii(String(expiresAtMs));
+    }
+    this.#ascii("}\n");
+  }
+
+  #packedItems(packed: Uint8Array): void {
+    this.#ascii(',"value":[');
+    for (let at = smallValue.HEADER_BYTES; at < packed.length; ) {
+      if (at > smallValue.HEADER_BYTES) this.#out.u8(COMMA);
+      const from = at + 2;
+      at = from + u16At(packed, at);
+      this.#bytes(packed, from, at);
+    }
+    this.#ascii("]");
   }
 
   #items(type: ValueType, items: Chunk): void {
@@ -103,23 +122,23 @@ export class LineBuffer {
   }
 
   /** Writes what `encodeBytes` returns, as JSON. */
-  #bytes(bytes: Uint8Array): void {
-    if (bytes.length > COPIED_BYTES_MAX || !this.#copyIfPlain(bytes)) this.addText(JSON.stringify(encodeBytes(bytes)));
+  #bytes(bytes: Uint8Array, from = 0, to = bytes.length): void {
+    if (to - from > COPIED_BYTES_MAX || !this.#copyIfPlain(bytes, from, to - from))
+      this.addText(JSON.stringify(encodeBytes(bytes.subarray(from, to))));
   }
 
-  #copyIfPlain(bytes: Uint8Array): boolean {
+  #copyIfPlain(bytes: Uint8Array, from: number, length: number): boolean {
     const out = this.#out;
-    const start = out.length;
-    out.skip(bytes.length + 2);
+    const start = out.skip(length + 2);
     const { raw } = out;
     let at = 0;
-    if (bytes.length >= BULK_COPY_BYTES_MIN) {
+    if (length >= BULK_COPY_BYTES_MIN) {
       if (this.#words?.raw !== raw) this.#words = { raw, view: new DataView(raw.buffer) };
-      raw.set(bytes, start + 1);
-      at = skipPlainWords(this.#words.view, start + 1, start + 1 + bytes.length) - start - 1;
+      raw.set(length === bytes.length ? bytes : bytes.subarray(from, from + length), start + 1);
+      at = skipPlainWords(this.#words.view, start + 1, start + 1 + length) - start - 1;
     }
-    for (; at < bytes.length; at += 1) {
-      const byte = bytes[at] as number;
+    for (; at < length; at += 1) {
+      const byte = bytes[from + at] as number;
       if (byte < FIRST_PRINTABLE || byte > LAST_PRINTABLE || byte === QUOTE || byte === BACKSLASH) {
         out.rewind(start);
         return false;
@@ -127,7 +146,7 @@ export class LineBuffer {
       raw[start + 1 + at] = byte;
     }
     raw[start] = QUOTE;
-    raw[start + 1 + bytes.length] = QUOTE;
+    raw[start + 1 + length] = QUOTE;
     return true;
   }
 

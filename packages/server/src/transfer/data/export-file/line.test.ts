@@ -56,7 +56,12 @@ test("the parser of plain lines agrees with the general one, or declines, whatev
       expect(checked === undefined).toBe(plain === undefined);
       if (plain === undefined && line !== text) continue;
       const { fields: _, ...general } = parseLine(line) as KeyLine;
-      expect({ ...plain, items: texts(plain?.items ?? []) }).toEqual({ ...general, items: texts(general.items) });
+      const { value, ...rest } = plain as KeyLine;
+      const items = value instanceof ChunkedValue ? [...value.items()] : [[value as Uint8Array]];
+      expect({ ...rest, items: texts(items) }).toEqual({
+        ...general,
+        items: texts(general.items),
+      });
     }
   }
 });

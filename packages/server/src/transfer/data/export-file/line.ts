@@ -8,7 +8,7 @@ import { UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
 import type { LeftOut, LeftOutKey } from "../record.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { isStep } from "../values/stream-steps.ts";
-import { type Chunk, type Item, isValueType, itemsOf, safeTime, withFieldExpiry } from "../values/value.ts";
+import { type Chunk, type Item, isValueType, itemsOf, safeTime, type Value, withFieldExpiry } from "../values/value.ts";
 import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 
 /*
@@ -49,6 +49,8 @@ export interface KeyLine {
   readonly expiresAtMs: number | undefined;
   /** The value, if it is on this line. */
   readonly items: Chunk;
+  /** `PlainLineParser` gives the finished value instead, whose owner must dispose of it. */
+  readonly value?: Value | undefined;
   /** The number of chunk lines that follow otherwise. */
   readonly chunks: number;
   /** The whole line, for `LineWarnings`. `PlainLineParser` omits it, because it accepts no unknown fields. */

@@ -1,9 +1,8 @@
 import { KEY_BYTES_MAX } from "../../../core/base/index.ts";
-import { scoreIn } from "../../../core/execution/commands/index.ts";
-import type { ValueType } from "../../../core/rdb/index.ts";
+import { scoreIn, smallValue } from "../../../core/execution/commands/index.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
-import { TRANSFER_TYPES } from "../types/table.ts";
-import type { Item } from "../values/value.ts";
+import { Packer } from "../values/packer.ts";
+import { type Chunk, disposeValue, type Value } from "../values/value.ts";
 import type { KeyLine } from "./line.ts";
 import { skipPlainWords } from "./plain-words.ts";
 
@@ -25,11 +24,14 @@ const COLLECTIONS = (["hash", "set", "zset", "list"] as const).map((type) => ({
 const CLOSING_BRACKET = ascii("]");
 const EXPIRY = ascii(',"expiresAtMs":');
 const LINE_END = ascii("}\n");
+const NO_ITEMS: Chunk = [];
+
+const packer = new Packer();
 
 /**
  * Parses the lines of keys as `LineBuffer` writes them, if they have no escapes and no base64. The strings of such a
- * line are already the bytes that they stand for, so they need neither `JSON.parse` nor a copy. That is several times
- * faster.
+ * line are already the bytes that they stand for, so they need neither `JSON.parse` nor an object each. That is
+ * several times faster.
  */
 export class PlainLineParser {
   readonly #bytes: Buffer;
@@ -40,7 +42,7 @@ export class PlainLineParser {
   readonly #assembles: boolean;
   #at = 0;
 
-  /** `bytes` is valid UTF-8 that ends with a line feed. Without `assembles`, the results have no items. */
+  /** `bytes` is valid UTF-8 that ends with a line feed. Without `assembles`, the results have no value. */
   constructor(bytes: Buffer, assembles: boolean) {
     this.#bytes = bytes;
     this.#buffer = bytes.buffer;
@@ -50,41 +52,39 @@ export class PlainLineParser {
   }
 
   /**
-   * Returns what `parseLine` would, or undefined for any other line, which may still be valid. It also declines a line
-   * with an invalid score, because `LineChecks` needs its items.
+   * Returns what `parseLine` would, with `value` in place of the items. Returns undefined for any other line, which may
+   * still be valid. That includes a line with an invalid score, because `LineChecks` needs its items.
    */
   parse(start: number): KeyLine | undefined {
     this.#at = start;
     if (!this.#skip(KEY) || !this.#skipString(KEY_BYTES_MAX)) return undefined;
     const key = this.#assembles ? this.#bytes.subarray(start + KEY.length + 1, this.#at - 1) : this.#bytes;
-    const items: Item[] = [];
-    const type = this.#readValue(items);
+    const type = this.#skip(STRING_VALUE) ? "string" : COLLECTIONS.find(({ opening }) => this.#skip(opening))?.type;
     if (type === undefined) return undefined;
-    const expiresAtMs = this.#skip(EXPIRY) ? this.#readInteger() : undefined;
-    if (Number.isNaN(expiresAtMs) || !this.#skip(LINE_END)) return undefined;
-    return { kind: "key", key, type, expiresAtMs, items, chunks: 0 };
+    const valueStart = this.#at;
+    const isValid = type === "string" ? this.#skipString(UNSPLIT_STRING_BYTES_MAX) : this.#readItems(type);
+    let value: Value | undefined;
+    if (this.#assembles && type !== "string") value = packer.end();
+    else if (this.#assembles && isValid) value = this.#unquoted(valueStart, this.#at);
+    const expiresAtMs = isValid && this.#skip(EXPIRY) ? this.#readInteger() : undefined;
+    if (isValid && !Number.isNaN(expiresAtMs) && this.#skip(LINE_END))
+      return { kind: "key", key, type, expiresAtMs, items: NO_ITEMS, value, chunks: 0 };
+    if (value !== undefined) disposeValue(value);
+    return undefined;
   }
 
-  #readValue(items: Item[]): ValueType | undefined {
-    if (this.#skip(STRING_VALUE)) return this.#readItem(items, false) ? "string" : undefined;
-    const type = COLLECTIONS.find(({ opening }) => this.#skip(opening))?.type;
-    if (type === undefined) return undefined;
-    const isPair = TRANSFER_TYPES[type].lineForm === "pairs";
-    do if (!this.#readItem(items, isPair, type === "zset")) return undefined;
-    while (this.#skipComma());
-    return this.#skip(CLOSING_BRACKET) ? type : undefined;
-  }
-
-  #readItem(items: Item[], isPair: boolean, isScored = false): boolean {
-    const start = this.#at;
-    if (!this.#skipString(UNSPLIT_STRING_BYTES_MAX)) return false;
-    const middle = this.#at;
-    if (isPair && !(this.#skipComma() && this.#skipString(UNSPLIT_STRING_BYTES_MAX))) return false;
-    if (isScored && Number.isNaN(scoreIn(this.#unquoted(middle + 1, this.#at)))) return false;
-    if (!this.#assembles) return true;
-    const first = this.#unquoted(start, middle);
-    items.push(isPair ? [first, this.#unquoted(middle + 1, this.#at)] : [first]);
-    return true;
+  #readItems(type: smallValue.CollectionName): boolean {
+    const isPair = smallValue.partsPerElement(type) === 2;
+    if (this.#assembles) packer.begin(type);
+    do {
+      const start = this.#at;
+      if (!this.#skipString(UNSPLIT_STRING_BYTES_MAX)) return false;
+      const middle = this.#at;
+      if (isPair && !(this.#skipComma() && this.#skipString(UNSPLIT_STRING_BYTES_MAX))) return false;
+      if (type === "zset" && Number.isNaN(scoreIn(this.#unquoted(middle + 1, this.#at)))) return false;
+      if (this.#assembles) packer.addRanges(this.#bytes, start + 1, middle - 1, middle + 2, this.#at - 1);
+    } while (this.#skipComma());
+    return this.#skip(CLOSING_BRACKET);
   }
 
   #unquoted(start: number, end: number): Uint8Array {

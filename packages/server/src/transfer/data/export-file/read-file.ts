@@ -212,7 +212,7 @@ class SectionParser {
 
   #beginValue(line: KeyLine): void {
     const { key, type, items, chunks } = line;
-    // A string on one line cannot be refused, and `PlainLineParser` omits items only if they are valid.
+    // A string on one line cannot be refused, and `PlainLineParser` accepts only valid items.
     const needsChecks = chunks > 0 || (type !== "string" && items.length > 0);
     const checks = needsChecks ? this.#checks?.value({ database: this.database, key }, type) : undefined;
     if (chunks > 0) {
@@ -221,7 +221,7 @@ class SectionParser {
     }
     checks?.add(items, 0);
     checks?.end();
-    this.#complete(line, () => (type === "string" ? (items[0]?.[0] as Uint8Array) : new ChunkedValue(type, items)));
+    this.#complete(line, line.value);
   }
 
   #continueValue(open: OpenValue, line: Line): void {
@@ -244,17 +244,20 @@ class SectionParser {
     if (expected < open.line.chunks) return;
     open.checks?.end();
     this.#open = undefined;
-    this.#complete(open.line, () => open.value);
+    this.#complete(open.line, open.value);
   }
 
   #needsValue({ type }: KeyLine): boolean {
     return this.#assembles || TRANSFER_TYPES[type].module !== undefined;
   }
 
-  #complete(line: KeyLine, assemble: () => Value): void {
+  #complete(line: KeyLine, assembled: Value | undefined): void {
     this.keys += 1;
     if (!this.#needsValue(line)) return;
-    const value = validated(assemble());
+    const { type, items } = line;
+    const value = validated(
+      assembled ?? (type === "string" ? (items[0]?.[0] as Uint8Array) : new ChunkedValue(type, items)),
+    );
     if (this.#assembles)
       this.records.push({ database: this.database, key: line.key, value, expiresAtMs: line.expiresAtMs });
     else disposeValue(value);

@@ -12,7 +12,6 @@ import {
   READ_ATTEMPTS_MAX,
   RETRY_DELAY_MS,
   SHORT_VALUE_BYTES_MAX,
-  SIZE_SAMPLES,
   SMALL_COLLECTION_BYTES_MAX,
   UNSPLIT_STRING_BYTES_MAX,
   weightOf,
@@ -21,6 +20,7 @@ import type { DataRecord, Sink } from "../record.ts";
 import { groupsOf, ShardBatches } from "../store/shard-batches.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { recordOf } from "../values/small-values.ts";
+import { DumpReader, sizeCommands } from "./read-dumps.ts";
 import { readIncrementally } from "./read-incrementally.ts";
 import { type Attempt, type KeyReplies, type Source, UnreadableKey } from "./source.ts";
 
@@ -39,9 +39,11 @@ export class Reader {
   readonly source: Source;
   readonly #budget: Semaphore = new Semaphore(IN_FLIGHT_BYTES_MAX);
   readonly #shards: ShardBatches;
+  readonly #dumps: DumpReader;
 
   constructor(source: Source) {
     this.#shards = new ShardBatches(source.store);
+    this.#dumps = new DumpReader(source);
     this.source = source;
   }
 
@@ -83,7 +85,7 @@ export class Reader {
     await Promise.all(batches.map((batch) => this.#readBatch(batch, sink)));
   }
 
-  /** Reads the short strings together, and then every other key by itself. */
+  /** Reads the short strings together, then the small collections, and then every other key by itself. */
   async #readBatch(keys: readonly Uint8Array[], sink: Sink): Promise<void> {
     const { store } = this.source;
     const others: Uint8Array[] = [];
@@ -103,7 +105,20 @@ export class Reader {
       }
       if (records.length > 0) await sink.take(records);
     });
-    await Promise.all(others.map((key) => this.#readAlone(key, sink)));
+    const rest = await this.#readSmallCollections(others, sink);
+    await Promise.all(rest.map((key) => this.#readAlone(key, sink)));
+  }
+
+  /** Returns the keys that remain to be read. */
+  async #readSmallCollections(candidates: readonly Uint8Array[], sink: Sink): Promise<readonly Uint8Array[]> {
+    const { keys, bytes } = await this.#dumps.select(candidates);
+    if (keys.length === 0) return candidates;
+    return this.#withinBudget(keys.length * KEY_COST_BYTES + bytes * MEMORY_EXPANSION_FACTOR, async () => {
+      const records = await this.#dumps.read(keys);
+      const done = new Set(records.map(({ key }) => key));
+      if (records.length > 0) await sink.take(records);
+      return candidates.filter((key) => !done.has(key));
+    });
   }
 
   /**
@@ -155,10 +170,7 @@ export class Reader {
   /** The type of the key and an estimate of its size, or undefined if the key is gone. */
   async #sizeOf(key: Uint8Array): Promise<{ readonly type: ValueType; readonly bytes: number } | undefined> {
     const { store } = this.source;
-    const [name, usage] = await store.pipeline(key, [
-      ["TYPE", key],
-      ["MEMORY", "USAGE", key, "SAMPLES", String(SIZE_SAMPLES)],
-    ]);
+    const [name, usage] = await store.pipeline(key, sizeCommands(key));
     if (name === "none") return undefined;
     if (typeof name !== "string") throw store.failure("reading", key, name);
     const type = valueTypeNamed(name);

@@ -1,13 +1,12 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { stored } from "../../../core/execution/commands/index.ts";
 import { type Element, valuePrefixesOf } from "../../../core/storage/btree/index.ts";
-import { inlineElementsOf } from "../cluster-snapshot/value-walk.ts";
 import { collected, readAtomically } from "../reading/read-whole.ts";
 import { type Attempt, fieldExpiryCommands, type Source, withExpiries } from "../reading/source.ts";
 import { bulksOf, listOf, requireList, textOf } from "../store/replies.ts";
 import { digestOfFacts } from "../values/digest.ts";
 import {
-  ChunkedValue,
+  type ChunkedValue,
   fieldExpiryOf,
   filled,
   firstPart,
@@ -15,7 +14,7 @@ import {
   itemsOf,
   withFieldExpiry,
 } from "../values/value.ts";
-import { addCommand, batchesOf, readAll, scanMembers } from "./members.ts";
+import { addCommand, batchesOf, inlineCollection, readAll, scanMembers } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { LeafCheck, TransferType } from "./transfer-type.ts";
 
@@ -32,11 +31,19 @@ export const hashType: TransferType = {
       const replies = await Promise.all(fieldExpiryCommands(reader.key, fields).map((command) => reader.call(command)));
       withExpiries(fields, replies.flatMap(requireList)).forEach(add);
     }),
-  fromRow({ payload }, timeMs) {
-    const elements = inlineElementsOf(payload);
-    if (isOrdered(payload)) elements?.sort(byOrdinal);
-    return elements && addFields(new ChunkedValue("hash"), payload, elements, timeMs);
-  },
+  fromRow: ({ payload }, timeMs) =>
+    inlineCollection("hash", payload, (packer, leaf, elements) => {
+      if (isOrdered(payload))
+        elements.sort((one, other) => stored.ordinalAt(leaf, one.valueAt) - stored.ordinalAt(leaf, other.valueAt));
+      const mayHaveOrdinals = stored.mayHaveOrdinals(payload);
+      for (const { nameAt, valueAt, end } of elements) {
+        const expiresAtMs = stored.expiryOfField(leaf, mayHaveOrdinals, valueAt);
+        const start = valueAt + stored.headerBytesOf(leaf[valueAt], mayHaveOrdinals);
+        if (expiresAtMs === 0) packer.addRanges(leaf, nameAt, valueAt, start, end);
+        else if (expiresAtMs > timeMs)
+          packer.field(leaf.subarray(nameAt, valueAt), leaf.subarray(start, end), expiresAtMs);
+      }
+    }),
   fromPages: (walk, timeMs) =>
     filled("hash", async (hash) => {
       const ordered: Element[] = [];
@@ -49,7 +56,7 @@ export const hashType: TransferType = {
   check: (value) => value.trees(ordinalCheckOf(value.head)),
   toSource(hash) {
     let earliestExpiryMs = 0;
-    for (const ms of hash.map(fieldExpiryOf))
+    for (const ms of hash.widestItem > 2 ? hash.map(fieldExpiryOf) : [])
       if (ms !== 0 && (earliestExpiryMs === 0 || ms < earliestExpiryMs)) earliestExpiryMs = ms;
     const fields = hash.map((item) => ({
       name: firstPart(item),
@@ -77,14 +84,13 @@ const isOrdered = (head: Uint8Array): boolean => stored.nextOrdinalOf(head) !== 
 const byOrdinal = (one: Element, other: Element): number =>
   stored.ordinalAt(one.value, 0) - stored.ordinalAt(other.value, 0);
 
-function addFields(hash: ChunkedValue, head: Uint8Array, elements: readonly Element[], timeMs: number): ChunkedValue {
+function addFields(hash: ChunkedValue, head: Uint8Array, elements: readonly Element[], timeMs: number): void {
   const mayHaveOrdinals = stored.mayHaveOrdinals(head);
   for (const { name, value } of elements) {
     const expiresAtMs = stored.expiryOfField(value, mayHaveOrdinals);
     if (expiresAtMs !== 0 && expiresAtMs <= timeMs) continue;
     hash.add(withFieldExpiry([name, value.subarray(stored.headerBytesOf(value[0], mayHaveOrdinals))], expiresAtMs));
   }
-  return hash;
 }
 
 /** For a hash that keeps its insertion order, returns the check that each field has its own place in that order. */

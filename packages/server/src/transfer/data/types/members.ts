@@ -1,12 +1,13 @@
+import type { smallValue } from "../../../core/execution/commands/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
-import type { Element } from "../../../core/storage/btree/index.ts";
-import { inlineElementsOf } from "../cluster-snapshot/value-walk.ts";
+import { type Element, type InlineElement, inlineElementsOf, rootsOf } from "../../../core/storage/btree/index.ts";
 import { READ_MEMBERS_MAX, STEP_MEMBERS_MAX } from "../limits.ts";
 import { AttemptAborted, type IncrementalReader } from "../reading/incremental-reader.ts";
 import { collected, readAtomically } from "../reading/read-whole.ts";
 import type { Attempt, Source } from "../reading/source.ts";
 import { bulksOf, type Command, requireInteger, textOf, type Word } from "../store/replies.ts";
-import { type Chunk, ChunkedValue, filled, type Item, itemsOf } from "../values/value.ts";
+import { Packer } from "../values/packer.ts";
+import { type Chunk, type ChunkedValue, filled, type Item, itemsOf } from "../values/value.ts";
 import type { TransferType } from "./transfer-type.ts";
 
 /* What hashes, lists, sets and sorted sets have in common. `size` is the number of parts that an item has in a reply. */
@@ -62,16 +63,33 @@ export async function scanMembers(
   return members <= length;
 }
 
-/** Decodes a type that has one item for each element of its first tree. */
+const packer = new Packer();
+
+/** Decodes a collection whose first tree is in its head row. Returns undefined for any other. */
+export function inlineCollection(
+  type: smallValue.CollectionName,
+  head: Uint8Array,
+  pack: (packer: Packer, leaf: Uint8Array, elements: InlineElement[]) => void,
+): ChunkedValue | undefined {
+  const leaf = rootsOf(head)[0]?.leaf;
+  const elements = leaf && inlineElementsOf(leaf);
+  if (leaf === undefined || elements === undefined) return undefined;
+  packer.begin(type);
+  pack(packer, leaf, elements);
+  return packer.end();
+}
+
+/** Decodes a type that has one item for each element of its first tree. `pack` adds the item that `itemOf` returns. */
 export const storedElements = (
-  type: ValueType,
+  type: smallValue.CollectionName,
   order: "ordered" | "unordered",
   itemOf: (element: Element) => Item,
+  pack: (packer: Packer, leaf: Uint8Array, element: InlineElement) => void,
 ): Pick<TransferType, "fromRow" | "fromPages" | "check"> => ({
-  fromRow({ payload }) {
-    const elements = inlineElementsOf(payload);
-    return elements && new ChunkedValue(type, elements.map(itemOf));
-  },
+  fromRow: ({ payload }) =>
+    inlineCollection(type, payload, (into, leaf, elements) => {
+      for (const element of elements) pack(into, leaf, element);
+    }),
   fromPages: (walk) =>
     filled(type, async (value) => {
       for await (const elements of walk.elements(0, order === "ordered"))

@@ -10,7 +10,12 @@ export const setType: TransferType = {
   estimateBytes: estimateByCount("SCARD"),
   readWhole: (source, key) => readAll(source, key, "set", 1, ["SMEMBERS", key]),
   readItems: (reader, add) => scanMembers(reader, 1, ["SCARD", "SSCAN"], (items) => items.forEach(add)),
-  ...storedElements("set", "unordered", ({ name }) => [name]),
+  ...storedElements(
+    "set",
+    "unordered",
+    ({ name }) => [name],
+    (packer, leaf, { nameAt, valueAt }) => packer.addRanges(leaf, nameAt, valueAt, 0, 0),
+  ),
   toSource: (value) => ({ type: "set", count: value.count, members: value.map(firstPart) }),
   commands: (value) => addCommands("sadd", [0], value),
   digest: (value) => digestOfFacts(value, ([member]) => [[textOf(member)]]),

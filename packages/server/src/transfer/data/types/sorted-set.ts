@@ -7,7 +7,10 @@ import { addCommands, byRange, readAll, storedElements } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
-const scoreOf = (item: Item): number => Number(textOf(item[1]).replace(/inf$/i, "Infinity"));
+function scoreOf(item: Item): number {
+  const score = scoreIn(item[1] as Uint8Array);
+  return Number.isNaN(score) ? Number(textOf(item[1]).replace(/inf$/i, "Infinity")) : score;
+}
 
 function whyInvalid([member, score]: Item): string | undefined {
   if (!Number.isNaN(scoreIn(score as Uint8Array))) return undefined;
@@ -22,10 +25,13 @@ export const sortedSetType: TransferType = {
   estimateBytes: estimateByCount("ZCARD"),
   readWhole: (source, key) => readAll(source, key, "zset", 2, ["ZRANGE", key, "0", "-1", "WITHSCORES"]),
   readItems: byRange(2, "ZCARD", "ZRANGE", "WITHSCORES"),
-  ...storedElements("zset", "unordered", ({ key, name }) => [
-    name,
-    Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1"),
-  ]),
+  ...storedElements(
+    "zset",
+    "unordered",
+    ({ key, name }) => [name, Buffer.from(scoreText(stored.scoreOfKey(key)), "latin1")],
+    (packer, leaf, { keyAt, nameAt, valueAt }) =>
+      packer.scored(leaf.subarray(nameAt, valueAt), stored.scoreAt(leaf, keyAt)),
+  ),
   toSource: (value) => ({
     type: "zset",
     count: value.count,

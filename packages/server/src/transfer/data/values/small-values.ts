@@ -1,6 +1,8 @@
 import { smallValue } from "../../../core/execution/commands/index.ts";
 import type { DataRecord } from "../record.ts";
-import { ChunkedValue, itemsOf, plainTypeOf } from "./value.ts";
+import { ChunkedValue, plainTypeOf } from "./value.ts";
+
+const writer = new smallValue.Writer();
 
 /** Encodes a record for SHERD.MRESTORE. Returns undefined if it is too large for that, or has another type. */
 export function smallValueOf({ value, expiresAtMs = 0 }: DataRecord): Uint8Array | undefined {
@@ -11,9 +13,10 @@ export function smallValueOf({ value, expiresAtMs = 0 }: DataRecord): Uint8Array
   const type = plainTypeOf(value);
   if (type === undefined || !smallValue.isSmall(type, value.count, value.bytes, value.largestItemBytes))
     return undefined;
-  smallValue.begin(type, expiresAtMs);
-  for (const chunk of value.chunks()) for (const item of chunk) for (const part of item) smallValue.add(part);
-  return smallValue.end();
+  if (value.packed !== undefined) return smallValue.withExpiry(value.packed, expiresAtMs);
+  writer.begin(type, expiresAtMs);
+  for (const item of value.items()) for (const part of item) writer.add(part);
+  return writer.end();
 }
 
 /** Decodes an item of the reply to SHERD.MDUMP. Returns undefined if this release does not know its form. */
@@ -21,13 +24,6 @@ export function recordOf(database: number, key: Uint8Array, bytes: Uint8Array): 
   const type = smallValue.typeOf(bytes);
   if (type === undefined) return undefined;
   const expiresAtMs = smallValue.expiryOf(bytes) || undefined;
-  if (type === "string") return { database, key, value: bytes.subarray(smallValue.HEADER_BYTES), expiresAtMs };
-  const parts = smallValue.partsOf(type, bytes);
-  if (parts === undefined) return undefined;
-  return {
-    database,
-    key,
-    value: new ChunkedValue(type, itemsOf(smallValue.partsPerElement(type), parts)),
-    expiresAtMs,
-  };
+  const value = type === "string" ? bytes.subarray(smallValue.HEADER_BYTES) : ChunkedValue.ofPacked(type, bytes);
+  return value && { database, key, value, expiresAtMs };
 }

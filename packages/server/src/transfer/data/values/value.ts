@@ -1,4 +1,5 @@
-import { EXPIRES_AT_MS_MAX, PAGING, STRING_BYTES_MAX } from "../../../core/base/index.ts";
+import { EXPIRES_AT_MS_MAX, PAGING, STRING_BYTES_MAX, u16At } from "../../../core/base/index.ts";
+import { smallValue } from "../../../core/execution/commands/index.ts";
 import { type StreamConsumer, VALUE_TYPES, type ValueType } from "../../../core/rdb/index.ts";
 import { CHUNK_BYTES, PART_COST_BYTES, UNSPOOLED_BYTES_MAX } from "../limits.ts";
 import { textOf } from "../store/replies.ts";
@@ -44,6 +45,8 @@ export const firstPart = (item: Item): Uint8Array => item[0] as Uint8Array;
 
 export const bytesOfItem = (item: Item): number => item.reduce((sum, { length }) => sum + length, 0);
 
+const costOf = (parts: number, bytes: number): number => bytes + parts * PART_COST_BYTES;
+
 /** All values share this item, because a short line of a file can stand for hundreds of them. */
 const LONGEST_HOLE: Item = [holeOf(CHUNK_BYTES)];
 
@@ -72,10 +75,37 @@ export class ChunkedValue {
   #closedChunks = 0;
   #open: Item[] = [];
   #openCost = 0;
+  #packed: Uint8Array | undefined;
 
   constructor(type: ValueType, items: Iterable<Item> = []) {
     this.type = type;
     for (const item of items) this.add(item);
+  }
+
+  /** Wraps a collection in the form of SHERD.MRESTORE. Returns undefined if that is empty or malformed. */
+  static ofPacked(type: smallValue.CollectionName, packed: Uint8Array): ChunkedValue | undefined {
+    const value = new ChunkedValue(type);
+    const size = smallValue.partsPerElement(type);
+    let at = smallValue.HEADER_BYTES;
+    while (at < packed.length) {
+      let bytes = 0;
+      for (let part = 0; part < size; part += 1) {
+        const length = u16At(packed, at);
+        bytes += length;
+        at += 2 + length;
+      }
+      value.#openCost += value.#countItem(size, bytes, 0);
+    }
+    value.#packed = packed;
+    return at === packed.length && value.count > 0 ? value : undefined;
+  }
+
+  /**
+   * A small collection usually stays in the form of SHERD.MRESTORE from its source to its target, and then needs no
+   * object for each item. The expiry time in these bytes has no meaning.
+   */
+  get packed(): Uint8Array | undefined {
+    return this.#packed;
   }
 
   get count(): number {
@@ -115,7 +145,7 @@ export class ChunkedValue {
   }
 
   get chunkCount(): number {
-    return this.#closedChunks + (this.#open.length > 0 ? 1 : 0);
+    return this.#closedChunks + (this.#packed !== undefined || this.#open.length > 0 ? 1 : 0);
   }
 
   add(item: Item): void {
@@ -125,31 +155,51 @@ export class ChunkedValue {
   }
 
   #add(item: Item, holeBytes: number): void {
+    this.#open = this.#openItems();
+    this.#packed = undefined;
     const bytes = bytesOfItem(item);
-    const cost = bytes - holeBytes + item.length * PART_COST_BYTES;
-    if (this.#open.length > 0 && this.#openCost + cost > CHUNK_BYTES) this.#closeChunk();
+    if (this.#open.length > 0 && this.#openCost + costOf(item.length, bytes - holeBytes) > CHUNK_BYTES)
+      this.#closeChunk();
     this.#open.push(item);
-    this.#openCost += cost;
+    this.#openCost += this.#countItem(item.length, bytes, holeBytes);
+  }
+
+  /** Returns the cost of the item. */
+  #countItem(parts: number, bytes: number, holeBytes: number): number {
+    const cost = costOf(parts, bytes - holeBytes);
     this.#count += 1;
     this.#bytes += bytes;
     this.#holeBytes += holeBytes;
     this.#cost += cost;
-    this.#widestItem = Math.max(this.#widestItem, item.length);
+    this.#widestItem = Math.max(this.#widestItem, parts);
     this.#largestItemBytes = Math.max(this.#largestItemBytes, bytes);
+    return cost;
+  }
+
+  #openItems(): Item[] {
+    if (this.#packed === undefined) return this.#open;
+    const type = this.type as smallValue.CollectionName;
+    return itemsOf(smallValue.partsPerElement(type), smallValue.partsOf(type, this.#packed) as Uint8Array[]);
   }
 
   *chunks(): Generator<Chunk> {
     yield* this.#held;
     if (this.#spool !== undefined) yield* this.#spool.read();
-    if (this.#open.length > 0) yield this.#open;
+    const open = this.#openItems();
+    if (open.length > 0) yield open;
   }
 
   *items(): Generator<Item> {
     for (const chunk of this.chunks()) yield* chunk;
   }
 
-  *map<T>(convert: (item: Item) => T): Generator<T> {
-    for (const item of this.items()) yield convert(item);
+  /** The result can be read only once, unless the value has a single chunk. */
+  map<T>(convert: (item: Item) => T): Iterable<T> {
+    return this.#closedChunks === 0 ? this.#openItems().map((item) => convert(item)) : this.#mapLazily(convert);
+  }
+
+  *#mapLazily<T>(convert: (item: Item) => T): Generator<T> {
+    for (const chunk of this.chunks()) for (const item of chunk) yield convert(item);
   }
 
   dispose(): void {

@@ -35,3 +35,20 @@ test("after a failure, the end waits for the batches that are running", async ()
   await expect(queue.end()).rejects.toThrow("refused");
   expect(isWritten).toBe(true);
 });
+
+test("records that arrive during a write share the next batch", async () => {
+  const sizes: number[] = [];
+  let finish = (): void => {};
+  const first = new Promise<void>((resolve) => (finish = resolve));
+  const queue = new WriteQueue(async (records) => {
+    sizes.push(records.length);
+    await first;
+  });
+  for (let key = 0; key < 4; key += 1) {
+    await queue.take([{ ...recordOf(0), key: Buffer.of(key) }]);
+    await setImmediate();
+  }
+  finish();
+  await queue.end();
+  expect(sizes).toEqual([1, 3]);
+});

@@ -24,8 +24,9 @@ export class WriteQueue {
   readonly #mutex: Mutex = new Mutex();
   /** The last unfinished batch for each hash of a key. */
   readonly #batchOf: Map<number, Batch> = new Map();
-  /** It starts when it is full, or at the end of this event-loop iteration. */
+  /** It starts when it is full, or at the end of an event-loop iteration in which no other batch is in flight. */
   #open: Batch | undefined;
+  #inFlight = 0;
   #failure: unknown;
 
   constructor(write: (records: readonly DataRecord[]) => Promise<void>) {
@@ -35,14 +36,18 @@ export class WriteQueue {
   /** Resolves when all records are queued. Rejects if an earlier batch has failed. */
   take(records: readonly DataRecord[]): Promise<void> {
     return this.#mutex.runExclusive(async () => {
-      for (const record of records) {
-        const cost = weightOf(costOf(record));
+      const costs = records.map((record) => weightOf(costOf(record)));
+      for (let at = 0; at < records.length; ) {
+        // One wait covers a batch's worth of records, because a wait costs more than a small record.
+        let [end, cost] = [at + 1, costs[at] as number];
+        while (end < records.length && cost + (costs[end] as number) <= WRITE_BATCH_BYTES)
+          cost += costs[end++] as number;
         await this.#budget.acquire(cost);
         if (this.#failure !== undefined) {
           this.#budget.release(cost);
           throw this.#failure;
         }
-        this.#add(record, cost);
+        for (; at < end; at += 1) this.#add(records[at] as DataRecord, costs[at] as number);
       }
     });
   }
@@ -57,7 +62,7 @@ export class WriteQueue {
     const hash = hashOf(record.key);
     const earlier = this.#batchOf.get(hash);
     if (earlier === this.#open || this.#open?.records[0]?.database !== record.database) this.#start();
-    if (this.#open === undefined) setImmediate(() => this.#start());
+    if (this.#open === undefined) setImmediate(() => this.#startIfIdle());
     const batch = (this.#open ??= { records: [], hashes: [], after: [], cost: 0 });
     if (earlier !== undefined) batch.after.push(earlier.done);
     batch.records.push(record);
@@ -67,12 +72,18 @@ export class WriteQueue {
     if (batch.cost >= WRITE_BATCH_BYTES) this.#start();
   }
 
+  /** The target's cost for each key is lower in a full batch. */
+  #startIfIdle(): void {
+    if (this.#inFlight === 0) this.#start();
+  }
+
   #start(): void {
     if (this.#open !== undefined) this.#open.done = this.#run(this.#open);
     this.#open = undefined;
   }
 
   async #run(batch: Batch): Promise<void> {
+    this.#inFlight += 1;
     try {
       for (const earlier of batch.after) await earlier;
       await this.#write(batch.records).finally(() => {
@@ -83,6 +94,8 @@ export class WriteQueue {
     }
     for (const hash of batch.hashes) if (this.#batchOf.get(hash) === batch) this.#batchOf.delete(hash);
     this.#budget.release(batch.cost);
+    this.#inFlight -= 1;
+    setImmediate(() => this.#startIfIdle());
   }
 }
 

@@ -8,7 +8,7 @@ import { readAdded, STREAM } from "../families/streams/stream.ts";
 /* Decoders of stored elements (docs/formats/values.md), for programs that read rows without running commands. */
 
 export { expiryOfField, headerBytesOf, NO_ORDINAL, ordinalAt } from "../families/hashes/hash-field.ts";
-export { scoreOfKey } from "../families/sorted-sets/score.ts";
+export { scoreAt, scoreOfKey } from "../families/sorted-sets/score.ts";
 export { decodeFields } from "../families/streams/entry.ts";
 export {
   consumerNameRecord,

@@ -54,10 +54,10 @@ export const shortHeaderBytesOf = (byte: number | undefined, mayHaveOrdinals: bo
 export const ordinalAt = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] as number) & HAS_ORDINAL) === 0 ? NO_ORDINAL : u16At(bytes, at) >>> FLAG_BITS;
 
-/** Returns a field's expiry time, or 0 if it has no TTL. `start` is the stored value, or at least its header. */
-export function expiryOfField(start: Uint8Array, mayHaveOrdinals: boolean): number {
-  const flags = flagsOf(start[0], mayHaveOrdinals);
-  return (flags & HAS_TTL) === 0 ? 0 : expiryAt(start, expiryOffsetOf(flags));
+/** Returns a field's expiry time, or 0 if it has no TTL. The stored value, or at least its header, is at `at`. */
+export function expiryOfField(bytes: Uint8Array, mayHaveOrdinals: boolean, at = 0): number {
+  const flags = flagsOf(bytes[at], mayHaveOrdinals);
+  return (flags & HAS_TTL) === 0 ? 0 : expiryAt(bytes, at + expiryOffsetOf(flags));
 }
 
 /**

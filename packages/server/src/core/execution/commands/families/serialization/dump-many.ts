@@ -11,6 +11,8 @@ import { scoreOfKey } from "../sorted-sets/score.ts";
 import { DECLINED, WORK_PER_BYTE } from "./restore-many.ts";
 import * as small from "./small-value.ts";
 
+const writer = new small.Writer();
+
 export function dumpMany(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply {
   const replies = keys.map((key) => {
     // The metadata comes first, so that no large value is loaded.
@@ -29,19 +31,19 @@ function dump(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): R
   const type = storedTypeOf(kind).name;
   if (type !== "hash" && type !== "list" && type !== "set" && type !== "zset") return DECLINED;
   if (idOf(payload) !== 0 || nextExpiryOf(payload) !== 0) return DECLINED;
-  small.begin(type, expiresAtMs);
+  writer.begin(type, expiresAtMs);
   if (type === "hash") {
     const hash = new Hash(context, slot, key, row);
     hash.eachField(() => {
-      small.add(hash.tree.name);
-      small.add(hash.fieldValue);
+      writer.add(hash.tree.name);
+      writer.add(hash.fieldValue);
     });
-    return bulk(small.end());
+    return bulk(writer.end());
   }
   const { tree } = new Collection(context, slot, key, small.COLLECTIONS[type], row);
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
-    small.add(type === "list" ? tree.value : tree.name);
-    if (type === "zset") small.add(latin1Bytes(String(scoreOfKey(tree.key)).replace("Infinity", "inf")));
+    writer.add(type === "list" ? tree.value : tree.name);
+    if (type === "zset") writer.add(latin1Bytes(String(scoreOfKey(tree.key)).replace("Infinity", "inf")));
   }
-  return bulk(small.end());
+  return bulk(writer.end());
 }

@@ -7,9 +7,10 @@ import { Rows } from "../../testing/rows.ts";
 import * as small from "./small-value.ts";
 
 function encoded(type: small.CollectionName, parts: readonly string[], expiresAtMs = 0): Uint8Array {
-  small.begin(type, expiresAtMs);
-  for (const part of parts) small.add(latin1Bytes(part));
-  return small.end();
+  const writer = new small.Writer();
+  writer.begin(type, expiresAtMs);
+  for (const part of parts) writer.add(latin1Bytes(part));
+  return writer.end();
 }
 
 const integers = (...values: number[]) => array(values.map((value) => integer(value)));

@@ -6,7 +6,15 @@
  * The form and the limits are part of format level 4.
  */
 
-import { ByteWriter, EXPIRES_AT_MS_MAX, smallCopy, u16At, u32At } from "../../../../base/index.ts";
+import {
+  ByteWriter,
+  copyPart,
+  EXPIRES_AT_MS_MAX,
+  smallBytes,
+  smallCopy,
+  u16At,
+  u32At,
+} from "../../../../base/index.ts";
 import { fitsOneLeaf, type Shape } from "../../../../storage/btree/index.ts";
 import { type CollectionType, HASH, LIST, SET, SORTED_SET } from "../collections/types.ts";
 
@@ -41,26 +49,56 @@ export function isSmall(type: CollectionName, count: number, bytes: number, larg
   return fitsOneLeaf(COLLECTIONS[type].shapes[0] as Shape, count, bytes + count * more, largestBytes + more);
 }
 
-const out = new ByteWriter(2 * BYTES_MAX);
-
-/** Begins a collection. The caller then passes each part to `add`, and calls `end`. */
-export function begin(type: Type, expiresAtMs: number): void {
-  out.reset();
-  out.u8(TYPES.indexOf(type));
-  out.u64(Math.min(expiresAtMs, EXPIRES_AT_MS_MAX));
+function putHeader(value: Uint8Array, type: Type, expiresAtMs: number): void {
+  const ms = Math.min(expiresAtMs, EXPIRES_AT_MS_MAX);
+  const high = Math.floor(ms / 2 ** 32);
+  value[0] = TYPES.indexOf(type);
+  for (let byte = 0; byte < 4; byte += 1) {
+    value[1 + byte] = ms >>> (8 * byte);
+    value[5 + byte] = high >>> (8 * byte);
+  }
 }
 
-export function add(part: Uint8Array): void {
-  out.u16(part.length);
-  out.bytes(part);
-}
+/** Encodes one collection after another. The caller passes each part to `add` between `begin` and `end`. */
+export class Writer {
+  readonly #out = new ByteWriter(2 * BYTES_MAX);
 
-export const end = (): Uint8Array => smallCopy(out.view());
+  get length(): number {
+    return this.#out.length;
+  }
+
+  begin(type: Type, expiresAtMs: number): void {
+    this.#out.reset();
+    this.#out.skip(HEADER_BYTES);
+    putHeader(this.#out.raw, type, expiresAtMs);
+  }
+
+  add(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
+    const at = this.#out.skip(2 + to - from);
+    const { raw } = this.#out;
+    raw[at] = to - from;
+    raw[at + 1] = (to - from) >>> 8;
+    copyPart(raw, at + 2, bytes, from, to);
+  }
+
+  end(): Uint8Array {
+    return smallCopy(this.#out.view());
+  }
+}
 
 export function ofString(bytes: Uint8Array, expiresAtMs: number): Uint8Array {
-  begin("string", expiresAtMs);
-  out.bytes(bytes);
-  return end();
+  const value = smallBytes(HEADER_BYTES + bytes.length);
+  putHeader(value, "string", expiresAtMs);
+  value.set(bytes, HEADER_BYTES);
+  return value;
+}
+
+/** Returns a value with this expiry time, and does not change the given one. */
+export function withExpiry(value: Uint8Array, expiresAtMs: number): Uint8Array {
+  if (expiryOf(value) === expiresAtMs) return value;
+  const copy = smallCopy(value);
+  putHeader(copy, typeOf(value) as Type, expiresAtMs);
+  return copy;
 }
 
 export const typeOf = (value: Uint8Array): Type | undefined =>
