@@ -73,6 +73,15 @@ export const copyReusesId: Sabotage = family("generic", (values) => ({
   allocateValueId: () => Math.max(1, values.allocateValueId() - 1),
 }));
 
+/** A copy in steps loses its first staged page. */
+export const stagedPageLost: Sabotage = family("generic", (values) => ({
+  stagePages(slot, id) {
+    const staged = values.stagePages?.(slot, id);
+    let count = 0;
+    return staged && { ...staged, add: (...page) => ((count += 1) > 1 ? staged.add(...page) : undefined) };
+  },
+}));
+
 /** Lower page numbers of a string are page maps (docs/formats/values.md). */
 const FIRST_DATA_PAGE = 2 ** 20;
 

@@ -16,6 +16,7 @@ import {
   pageForgotten,
   pageNumberReused,
   pagesLeaked,
+  stagedPageLost,
   stringEditLost,
   stringMapForgotten,
   unlinkedPagesKept,
@@ -31,6 +32,15 @@ export const valueBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["rpush", "copy"],
     breaks: "every page belongs to exactly one value",
+  },
+  {
+    name: "staged-page-lost",
+    what: "a copy that runs in steps loses one of its pages",
+    make: () => stagedPageLost,
+    profile: "crashes",
+    commandNames: ["rpush", "copy"],
+    startsNew: true,
+    breaks: [{ assertion: "every referenced page exists" }, "every page belongs to exactly one value"],
   },
   {
     name: "pages-leaked",

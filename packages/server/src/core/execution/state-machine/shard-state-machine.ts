@@ -25,6 +25,7 @@ import { type KeyList } from "./keyspace/listed-slots.ts";
 import {
   APPLY_CLOCK_CHECK_BYTES,
   COMMAND_BASE_WORK_BYTES,
+  COSTLY_TRANSACTION_WORK_BYTES,
   FIRST_BLOCKING_READS_MS,
   LOOK_AHEAD_COMMANDS_MIN,
 } from "./limits/limits.ts";
@@ -392,15 +393,18 @@ export class ShardStateMachine implements StateMachine {
 
   /** A look-ahead finds rows faster than blocking reads get them, unless it has to run scripts or has little to run. */
   #firstReadsOf({ opcode }: DecodedCommand): BlockingReadPolicy | undefined {
-    if (!this.#mayBlock) return undefined;
     const { context } = this.#state;
-    if (this.#decoder.commandsLeft < LOOK_AHEAD_COMMANDS_MIN) return this.#firstReads.policyFor(context);
+    if (this.#mayBlock && this.#decoder.commandsLeft < LOOK_AHEAD_COMMANDS_MIN)
+      return this.#firstReads.policyFor(context);
     const spec = this.#commandOf(opcode);
-    if (spec?.hasUndeclaredKeys === true) return this.#firstReads.policyFor(context);
-    return spec !== undefined && isExec(spec) ? this.#firstReads.policyFor(context, this.#hasRunScript) : undefined;
+    if (this.#mayBlock && spec?.hasUndeclaredKeys === true) return this.#firstReads.policyFor(context);
+    return spec !== undefined && isExec(spec)
+      ? this.#firstReads.policyFor(context, this.#mayTransactionBlock)
+      : undefined;
   }
 
-  readonly #hasRunScript = (): boolean => this.#state.scripts.ran;
+  readonly #mayTransactionBlock = (): boolean =>
+    this.#state.scripts.ran && (this.#mayBlock || this.#state.context.usedWorkBytes >= COSTLY_TRANSACTION_WORK_BYTES);
 
   /**
    * Calls the guards like nested middleware: each guard's `before` in order, then the command, then each guard's

@@ -8,8 +8,11 @@ export interface KeyPattern {
 
 /** A queue has at most this many patterns. BullMQ uses seven keys for a job, most of which do not exist. */
 const PATTERNS_MAX = 12;
-/** A pattern is dropped after this many rounds in a row in which none of its keys had to be read. */
-const FRUITLESS_ROUNDS_MAX = 4;
+/**
+ * A pattern is dropped after this many rounds in a row in which none of its keys had to be read. Rounds cover the same
+ * jobs again after a new pattern was found, or after scripts have restarted.
+ */
+const FRUITLESS_ROUNDS_MAX = 16;
 
 const isDigit = (character: string | undefined): boolean =>
   character !== undefined && character >= "0" && character <= "9";
@@ -51,8 +54,6 @@ export class KeyPatterns {
     }
     if (known.onlyId === undefined || known.onlyId === id || this.confirmed.length >= PATTERNS_MAX) return false;
     known.onlyId = undefined;
-    // The next round covers the same jobs again, so the other patterns will find nothing in it.
-    for (const sighting of this.#sightings) sighting.fruitlessRounds = 0;
     return true;
   }
 

@@ -117,6 +117,13 @@ test("a transaction of scripts does not wait, although its own work takes longer
   expect(shard.apply([shard.log.add(transaction, ...upTo(4).map(() => TAKE))], "block").waits).toBe(0);
 });
 
+test("on a slow disk, only a transaction that is costly to repeat uses blocking reads", () => {
+  const waitsAfter = (loops: number): number =>
+    run(QUEUE, [`exec ${script(`for i = 1, ${loops} do end`)} ; ${TAKE}`], "abort").waits;
+  expect(waitsAfter(1)).toBeGreaterThan(0);
+  expect(waitsAfter(1_000_000)).toBe(0);
+});
+
 test("after a blocking read, the keys that the next scripts name are fetched together", () => {
   const lines = upTo(10).map((id) => `eval return\tredis.call('HGET',KEYS[1],'data') 1 {ccg}job${id}`);
   expect(run(QUEUE, lines, "block").waits).toBe(1);
