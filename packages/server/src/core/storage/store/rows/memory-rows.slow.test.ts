@@ -2,9 +2,10 @@ import { describe, expect, test } from "vitest";
 import { KEY_BYTES_MAX, prefixId, SeededRandom, SLOT_COUNT, slot, utf8Bytes } from "../../../base/index.ts";
 import type { Row, RowMetadata } from "../types.ts";
 import { wordOf } from "./block-pool.ts";
+import type { FrozenRows } from "./frozen-rows.ts";
 import type { KeyHash } from "./key-hash.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { ABSENT, COLD, type FrozenRows, MemoryRows, UNKNOWN } from "./memory-rows.ts";
+import { ABSENT, COLD, MemoryRows, UNKNOWN } from "./memory-rows.ts";
 import {
   CAPACITY_BYTES_MAX,
   DELETED,
