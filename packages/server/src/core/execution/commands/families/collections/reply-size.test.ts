@@ -7,6 +7,14 @@ import { ReplyItems } from "./reply-items.ts";
 
 const EARLIER_LEVEL = firstLevelOf("refusesLargeRepliesEarly") - 1;
 
+/** Returns a function that tells whether any item of a reply has been built since. */
+function watchItems(): () => boolean {
+  const { prototype } = ReplyItems;
+  const spies = [vi.spyOn(prototype, "add"), vi.spyOn(prototype, "bulk"), vi.spyOn(packer, "bulkFromPage")];
+  onTestFinished(() => void vi.restoreAllMocks());
+  return () => spies.some(({ mock }) => mock.calls.length > 0);
+}
+
 function filled(replyBytesMax: number, members: readonly string[], level = LEVEL_NEWEST): Rows {
   const rows = Object.assign(new Rows(), { replyBytesMax, level });
   rows.run("sadd", "s", ...members);
@@ -50,10 +58,9 @@ test("a read outside the log is refused early before the upgrade is finished", (
   log.add("sadd s x");
   const replica = new Replica(1 << 24);
   replica.apply(log);
-  const add = vi.spyOn(ReplyItems.prototype, "add");
-  onTestFinished(() => add.mockRestore());
+  const hasBuiltItems = watchItems();
   expect(replica.read("srandmember s -1000000000")).toMatch(/more than 2500000 elements/);
-  expect(add).not.toHaveBeenCalled();
+  expect(hasBuiltItems()).toBe(false);
 });
 
 test("a sample that just fits is returned", () => {
@@ -79,10 +86,9 @@ test.each([
   "zunion 1 z",
 ])("%s gives the error of earlier levels, but builds no item first", (line) => {
   const members = Array.from({ length: 21 }, (_, at) => `m${at}`);
-  const spies = [vi.spyOn(ReplyItems.prototype, "add"), vi.spyOn(packer, "bulkFromPage")];
-  onTestFinished(() => void vi.restoreAllMocks());
+  const hasBuiltItems = watchItems();
   for (const level of [LEVEL_NEWEST, EARLIER_LEVEL]) {
     expect(filled(20 * 32, members, level).ask(line)).toMatch(/the reply exceeds 640 bytes/);
-    expect(spies.some(({ mock }) => mock.calls.length > 0)).toBe(level === EARLIER_LEVEL);
+    expect(hasBuiltItems()).toBe(level === EARLIER_LEVEL);
   }
 });
