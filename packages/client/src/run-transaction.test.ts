@@ -50,6 +50,13 @@ test.each(["lost before", "lost after"])("a conditional write whose reply is %s 
   expect(store.commands.at(-1)).toMatch(/^SHERD.ONCE .+ SET k 2 IFEQ 1 PX 5$/);
 });
 
+test("compareAndSet returns false for another value, even if the server refuses all writes", async () => {
+  const [client, store] = await start();
+  await client.put("k", "1");
+  store.fault = (args) => (args.includes("SET") ? "-OOM no memory\r\n" : undefined);
+  expect(await client.compareAndSet("k", "2", "3")).toBe(false);
+});
+
 test("compareAndSet uses a transaction for a user who may not run DELIFEQ", async () => {
   const [client, store] = await start();
   await client.put("k", "1");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { latin1Bytes } from "../base/index.ts";
-import { encodeValue } from "./payload.ts";
+import { encodeValue, isPlainPayload } from "./payload.ts";
 import { PlainPayloadWriter, sizeOfPlainPayload } from "./plain-payload.ts";
 
 test("a plain payload equals that of DUMP if nothing is compressed", () => {
@@ -28,4 +28,12 @@ test("the size of a plain payload includes what its strings expand to, and is un
   }
   const zeros = encodeValue({ type: "string", length: 9_000, pieces: [new Uint8Array(9_000)] }, "redis");
   expect(sizeOfPlainPayload(zeros)).toEqual({ strings: 1, bytes: 9_000 });
+});
+
+test("a server with field TTLs may have omitted them from a payload of an older version", () => {
+  const payload = encodeValue({ type: "list", count: 1, members: [latin1Bytes("a")] }, "redis");
+  expect([isPlainPayload(payload, false), isPlainPayload(payload, true)]).toEqual([true, false]);
+  // The version comes before the checksum.
+  payload[payload.length - 10] = 12;
+  expect(isPlainPayload(payload, true)).toBe(true);
 });

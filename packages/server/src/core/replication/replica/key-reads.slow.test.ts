@@ -6,6 +6,7 @@ import { scaled } from "../../base/testing/scale.ts";
 import { needsCoordinator, type Reply } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import {
+  decodeKeyScanReply,
   encodeKeyScanRequest,
   encodeLastSlot,
   KEY_SCAN,
@@ -16,6 +17,7 @@ import {
 import { MATCH_STEPS_MAX } from "./limits.ts";
 import { SCAN_CURSORS_MAX } from "./scan-cursors.ts";
 import { ShardLog, ShardReplica } from "./testing/shard.ts";
+import type { Request } from "./types.ts";
 
 const numbered = (count: number, name: (n: number) => string): string[] =>
   Array.from({ length: count }, (_, n) => name(n));
@@ -143,6 +145,20 @@ test("a step with a type returns the keys of that type, from memory and from the
   expect(byType(replica)).toEqual(expected);
   replica.world.elapse(2 * FLUSH_AGE_MS);
   expect(byType(replica.crash())).toEqual(expected);
+});
+
+test("a step that has waited for its turn reads the database that SWAPDB has put in its place", () => {
+  const { log, replica } = filled(...numbered(1_000, String));
+  const args = encodeKeyScanRequest({ cursorId: 0, toSlot: slot(16_383), keysMax: 1_000, pattern: undefined });
+  const counts: (number | undefined)[] = [];
+  for (let left = 30; left > 0; left -= 1)
+    replica.reads.read({ spec: KEY_SCAN, slot: slot(0) } as Request, args, 0, (reply) => {
+      counts.push(decodeKeyScanReply(reply)?.keys.length);
+    });
+  log.add("swap 0 1");
+  replica.apply(log);
+  replica.world.runUntilIdle();
+  expect([counts[0], counts[29]]).toEqual([1_000, 0]);
 });
 
 test("key counts match the state, and a random key exists", () => {

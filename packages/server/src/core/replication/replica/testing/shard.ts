@@ -43,13 +43,14 @@ export class ShardLog {
   readonly entries: Entry[] = [];
   logTimeMs = 1_000;
 
-  /** Appends one entry with these commands, such as `set k v` or `flush`. */
+  /** Appends one entry with these commands, such as `set k v`, `swap 0 1` or `flush`. */
   add(...lines: string[]): void {
     const encoder = new EntryEncoder();
     for (const line of lines) {
       const [name = "", ...texts] = line.split(" ");
       const args = texts.map((word) => utf8Bytes(word));
       if (name === "flush") encoder.add(Opcode.clearKeys, slot(0), undefined, []);
+      else if (name === "swap") encoder.add(Opcode.swap, slot(0), undefined, [Uint8Array.from(texts, Number)]);
       else {
         const spec = commandByName(latin1Bytes(name)) as CommandSpec;
         encoder.add(spec.opcode, slot(keySlot(args[0] as Uint8Array)), undefined, args);

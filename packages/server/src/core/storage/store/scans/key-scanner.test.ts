@@ -44,7 +44,7 @@ function filled(count: number) {
       { after, toSlot: slot, keysMax, withExpiries: true, keyCounts },
       done,
     );
-  return { world, scan, start: { slot, key: undefined } };
+  return { world, keyspace, keyCounts, scan, start: { slot, key: undefined } };
 }
 
 test("steps that need no engine read leave time for other work", () => {
@@ -85,4 +85,14 @@ test("steps that pass many unflushed rows cause a flush", () => {
   };
   const before = flushesAfter(0) as number;
   expect([flushesAfter(100), flushesAfter(20)]).toEqual([before, before + 1]);
+});
+
+test("a view keeps its keys when the database is cleared, although the counts are then 0", () => {
+  const { world, keyspace, keyCounts, start } = filled(3);
+  const view = world.store?.openKeyView(keyspace, databaseZero(keyspace), { from: start.slot, to: start.slot });
+  keyspace.clear(0);
+  keyCounts.fill(0);
+  const range = { after: start, toSlot: start.slot, keysMax: 10, withExpiries: false, keyCounts };
+  const result = world.get<ScannedKeys | undefined>((done) => view?.scan(range, done));
+  expect(result?.keys.map(({ key }) => key)).toEqual(["k0", "k1", "k2"]);
 });

@@ -97,3 +97,35 @@ test("a transaction reaches its limit on work at the same point, whether or not 
   }
   expect([succeeds(low, true), succeeds(high, true)]).toEqual([false, true]);
 });
+
+test("a transaction that stages the pages of a value also deletes those that it has freed", () => {
+  const entries = withValues();
+  entries.add(`exec rpush a ${elements.join(" ")}${" ; lpop a".repeat(60)}`);
+  const [staging, unpaused] = [new Replica(LARGE_CACHE, { paging }), new Replica(LARGE_CACHE, { paging })];
+  staging.apply(entries);
+  for (const entry of entries.all) unpaused.machine.apply(entry, undefined);
+  expect(staging.machine.dataSize()).toEqual(unpaused.machine.dataSize());
+});
+
+test.each(["copy a b replace", "rename a b"])("%s starts again if its target is evicted during a pause", (line) => {
+  const entries = withValues();
+  entries.add("rpush b old", "pexpire b 100000");
+  const replica = new Replica(LARGE_CACHE, { paging }, BLOCK_WORDS);
+  replica.apply(entries);
+  replica.flush();
+  const { index } = entries.add(line);
+  let pauses = 0;
+  replica.apply(entries, () => {
+    pauses += 1;
+    // By now, the command has read all pages of the source.
+    if (pauses !== 30) return false;
+    expect(replica.machine.applied.index).toBeLessThan(index);
+    for (const bytes of [0, LARGE_CACHE]) {
+      replica.world.store?.limitCache(bytes);
+      replica.flush();
+    }
+    replica.read("llen a", ANY_SLOT);
+    return false;
+  });
+  expect([replica.read("llen b", ANY_SLOT), replica.waits > 1]).toEqual(["300", true]);
+});
