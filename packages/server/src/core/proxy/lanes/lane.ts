@@ -80,7 +80,7 @@ export class Lane implements LinkHandler {
     return this.load + commands <= LANE_COMMANDS_MAX && this.#bytes + bytes <= LANE_BYTES_MAX;
   }
 
-  /** The size of the request's reply that has not arrived completely. */
+  /** The memory of the request's reply that has not arrived completely. */
   bytesBufferedFor(request: LaneRequest): number {
     return request === this.#first ? this.#link.bufferedBytes : 0;
   }

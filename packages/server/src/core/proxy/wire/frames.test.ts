@@ -41,6 +41,28 @@ test("replies are divided into the same frames wherever their chunks end", () =>
   );
 });
 
+test.each([1_000, 65_536, 70_011, 70_010])("large replies survive the reuse of a read buffer of %i bytes", (size) => {
+  const bulk = (length: number): string => `$${length}\r\n${"0123456789\r\n$".repeat(length).slice(0, length)}\r\n`;
+  const values = [bulk(70_001), "+OK\r\n", `*2\r\n${bulk(80_000)}${bulk(90_000)}`, bulk(1_200_000), ":1\r\n"];
+  const [framer, stream, buffer] = [new Framer(), latin1Bytes(values.join("")), new Uint8Array(size)];
+  const frames: Uint8Array[] = [];
+  for (let at = 0; at < stream.length; at += size) {
+    const chunk = stream.subarray(at, at + size);
+    buffer.set(chunk);
+    expect(framer.push(buffer.subarray(0, chunk.length), (frame) => frames.push(frame) > 0)).toBe(true);
+  }
+  expect([frames.map(latin1), framer.bufferedBytes]).toEqual([values, 0]);
+});
+
+test("memory is reserved and counted for the end of a large reply, but not for any announced size", () => {
+  const bufferedAfter = (start: string): number => {
+    const framer = new Framer();
+    framer.push(latin1Bytes(start), () => true);
+    return framer.bufferedBytes;
+  };
+  expect(["$100000\r\n", "$99999999999\r\n"].map(bufferedAfter)).toEqual([100_011, 14]);
+});
+
 test("another protocol is recognized", () => {
   expect(new Framer().push(latin1Bytes("HTTP/1.1 400 Bad Request\r\n"), () => true)).toBe(false);
 });

@@ -1,4 +1,4 @@
-import { concatBytes, INPUT_MEMORY_FULL_TEXT, latin1, utf8, utf8Bytes } from "../../base/index.ts";
+import { concatBytes, INPUT_MEMORY_FULL_TEXT, KIB, latin1, MIB, smallCopy, utf8, utf8Bytes } from "../../base/index.ts";
 import { type ErrorReply, isRetryableError } from "../../execution/commands/index.ts";
 
 /** One complete RESP value, as a node has encoded it. */
@@ -33,6 +33,11 @@ class Scanner {
   #count = 0;
   #isNull = false;
   #bytesLeft = 0;
+
+  /** The bytes that an incomplete frame lacks. It is 0 unless the scan has stopped inside the frame's last string. */
+  get missingBytes(): number {
+    return this.#valuesLeft === 0 ? this.#bytesLeft : 0;
+  }
 
   /** Returns the offset after the frame, or INCOMPLETE or MALFORMED. */
   scan(bytes: Uint8Array, from: number): number {
@@ -80,24 +85,47 @@ class Scanner {
   }
 }
 
+/** A frame of at least this size is allocated before its end arrives, so that its remaining bytes are copied only once. */
+const RESERVED_FRAME_BYTES_MIN = 64 * KIB;
+/** At most this much memory is reserved for bytes that have not arrived. */
+const RESERVED_BYTES_MAX = 1 * MIB;
+
 /** Divides a stream of replies into frames. */
 export class Framer {
   readonly #scanner: Scanner = new Scanner();
   #partial: Uint8Array[] = [];
-  /** The size of the incomplete frame. */
+  /** The incomplete frame, once it has been allocated, and the part of it that has not arrived. */
+  #reserved: { readonly frame: Frame; rest: Uint8Array } | undefined;
+  /** The memory that the incomplete frame takes. */
   bufferedBytes = 0;
 
   /**
-   * Takes ownership of the chunk, and passes on each frame that it completes until `take` returns false. Returns false
-   * if the input is not RESP.
+   * Copies the bytes, and passes on each frame that they complete until `take` returns false. Returns false if the
+   * input is not RESP.
    */
-  push(chunk: Uint8Array, take: (frame: Frame) => boolean): boolean {
+  push(bytes: Uint8Array, take: (frame: Frame) => boolean): boolean {
+    const reserved = this.#reserved;
+    if (reserved === undefined) return this.#divide(smallCopy(bytes), take);
+    const end = this.#scanner.scan(bytes, 0);
+    if (end === INCOMPLETE) {
+      reserved.rest.set(bytes);
+      reserved.rest = reserved.rest.subarray(bytes.length);
+      return true;
+    }
+    reserved.rest.set(bytes.subarray(0, end));
+    this.#reserved = undefined;
+    this.bufferedBytes = 0;
+    return !take(reserved.frame) || this.#divide(smallCopy(bytes.subarray(end)), take);
+  }
+
+  #divide(chunk: Uint8Array, take: (frame: Frame) => boolean): boolean {
     for (let at = 0; at < chunk.length; ) {
       const end = this.#scanner.scan(chunk, at);
       if (end === MALFORMED) return false;
       if (end === INCOMPLETE) {
         this.#partial.push(chunk.subarray(at));
         this.bufferedBytes += chunk.length - at;
+        this.#reserve();
         break;
       }
       let frame = chunk.subarray(at, end);
@@ -110,6 +138,20 @@ export class Framer {
       if (!take(frame)) break;
     }
     return true;
+  }
+
+  #reserve(): void {
+    const { missingBytes } = this.#scanner;
+    const length = this.bufferedBytes + missingBytes;
+    if (missingBytes === 0 || missingBytes > RESERVED_BYTES_MAX || length < RESERVED_FRAME_BYTES_MIN) return;
+    const frame = new Uint8Array(length);
+    let at = 0;
+    for (const part of this.#partial.splice(0)) {
+      frame.set(part, at);
+      at += part.length;
+    }
+    this.#reserved = { frame, rest: frame.subarray(at) };
+    this.bufferedBytes = length;
   }
 }
 

@@ -41,7 +41,7 @@ export class Link implements ConnectionHandler {
     this.#connection = network.dial(host, port, this);
   }
 
-  /** The size of a reply that has not arrived completely. */
+  /** The memory of a reply that has not arrived completely. */
   get bufferedBytes(): number {
     return this.#framer.bufferedBytes;
   }
@@ -92,9 +92,8 @@ export class Link implements ConnectionHandler {
 
   onData(bytes: Uint8Array): void {
     this.activity += 1;
-    const chunk = smallCopy(bytes);
-    if (this.isRaw) this.handler.onFrame(chunk);
-    else if (!this.#framer.push(chunk, this.#take)) {
+    if (this.isRaw) this.handler.onFrame(smallCopy(bytes));
+    else if (!this.#framer.push(bytes, this.#take)) {
       this.close();
       return this.handler.onClose("malformed");
     }
