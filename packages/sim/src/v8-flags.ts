@@ -1,9 +1,16 @@
 /**
  * Every simulated node allocates WebAssembly memories, and V8 would run a full garbage collection for each 64 MiB of them.
- * Other versions of Node may lack the first flag, and refuse to start with it.
+ * With these flags, they count toward the limit of the heap instead. That limit must be far away, because the memories are
+ * large although few of their pages are touched, and V8 collects garbage all the time once it is reached.
+ * Other versions of Node may lack these flags, and refuse to start with them.
  */
 const FEWER_FULL_COLLECTIONS = process.versions.node.startsWith("26.")
-  ? ["--external-memory-accounted-in-global-limit", "--initial-old-space-size=512"]
+  ? [
+      "--external-memory-accounted-in-global-limit",
+      "--external-memory-max-growing-factor=1.15",
+      "--initial-old-space-size=512",
+      "--max-old-space-size=131072",
+    ]
   : [];
 
 /**
