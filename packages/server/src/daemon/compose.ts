@@ -35,7 +35,7 @@ import { controlMemory, engineLimits, logOptions, storeLimits } from "./budget-w
 import { CleanupStack } from "./cleanup-stack.ts";
 import { EventFiles, recordStart, recordStop } from "./event-log/index.ts";
 import { checkExposure, reliesOnPasswords, startsWithPasswords } from "./exposure.ts";
-import { openFronts } from "./fronts.ts";
+import { loadsGrpcOnDemand, openFronts } from "./fronts.ts";
 import { BOOTSTRAPPED, checkNotOutdated, dataPaths, REMOVED } from "./identity.ts";
 import { joinOrBootstrap } from "./join.ts";
 import { CLOSE_MS_MAX, CLOSE_SLOW_MS } from "./limits.ts";
@@ -82,8 +82,7 @@ interface Parts {
 /** Assembles a node from core, platform and front. On failure it releases everything that it opened, and rejects. */
 export const startNode: StartNode = async (config) => {
   checkPlatform();
-  // A node with peers does this before they wait for its replies.
-  if (config.temporaryCluster === undefined) await loadGrpc();
+  if (!loadsGrpcOnDemand(config)) await loadGrpc();
   const cleanup = new CleanupStack((what, ms) => {
     if (ms >= CLOSE_SLOW_MS) config.logger.info({ component: "node", ms: Math.round(ms) }, `closing ${what} was slow`);
   });

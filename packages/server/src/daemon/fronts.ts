@@ -35,6 +35,13 @@ export interface Fronts {
   close(): Promise<void>;
 }
 
+/**
+ * Loading gRPC is a sixth of a node's start. A temporary node saves that until a client connects, and so do the nodes that
+ * sherd's own supervisors start together on one host. Other nodes load it before their peers wait for their replies.
+ */
+export const loadsGrpcOnDemand = ({ temporaryCluster, patient }: NodeConfig): boolean =>
+  temporaryCluster !== undefined || patient === true;
+
 function grpcOptions(
   { grpc, logger, budget }: NodeConfig,
   statistics: GrpcStatistics,
@@ -132,7 +139,7 @@ export async function openFronts(
   const hosts = [config.listenHost, ...furtherHosts];
   const resp = (port: number, redirect: boolean) =>
     hosts.map((host) => () => startResp(connections, { ...at(port, host), redirect }));
-  const calls = { ...grpcOptions(config, grpc), access, onDemand: config.temporaryCluster !== undefined, furtherHosts };
+  const calls = { ...grpcOptions(config, grpc), access, onDemand: loadsGrpcOnDemand(config), furtherHosts };
   const routes = {
     socketLimit: httpLimit,
     metrics,
