@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { configDefaults, defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { scaled } from "./packages/server/src/core/base/testing/scale.ts";
-import { V8_FLAGS } from "./packages/sim/src/v8-flags.ts";
+import { TEST_V8_FLAGS } from "./packages/sim/src/v8-flags.ts";
 import { aliases } from "./scripts/sources/aliases.mjs";
 
 const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -48,7 +48,7 @@ const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]):
     name,
     testTimeout: scaled(120_000),
     pool: "forks",
-    execArgv: [...V8_FLAGS],
+    execArgv: [...TEST_V8_FLAGS],
     // By default vitest leaves one CPU unused.
     maxWorkers: workers(availableParallelism()),
     // Isolation would spend nearly half of the time on starting processes and importing modules. No test has global state.
