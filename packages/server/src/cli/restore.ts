@@ -1,5 +1,4 @@
 import { type Command, Option } from "commander";
-import { DATABASES } from "../core/base/index.ts";
 import { addPromoteOptions, checkPromoteOptions, type PromoteOptions } from "./backup/promote-options.ts";
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
@@ -9,7 +8,7 @@ import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
 import { refuseOtherUrl } from "./options/locations.ts";
-import { integerIn } from "./options/options.ts";
+import { addSelectionOptions } from "./options/selection.ts";
 
 export function register(program: Command): void {
   const command = program
@@ -40,6 +39,7 @@ export function register(program: Command): void {
         "before",
         "timeline",
         "match",
+        "keysFrom",
         "database",
         "users",
         "settings",
@@ -52,13 +52,8 @@ export function register(program: Command): void {
     .option("--timeline <name>", "use this timeline of --list, if several have the time")
     .addOption(
       new Option("--allow-doubtful", "also restore a time whose values may be wrong").conflicts(["follow", "promote"]),
-    )
-    .option(
-      "--match <pattern>",
-      "only the keys that match this glob pattern; the cluster need not be empty (repeatable)",
-      (pattern: string, others: readonly string[] | undefined) => [...(others ?? []), pattern],
-    )
-    .option("--database <number>", "only the keys of this database", integerIn(0, DATABASES - 1))
+    );
+  addSelectionOptions(command)
     .option("--users", "also create or replace the ACL users that the backup has")
     .option("--settings", "also restore the cluster's settings, which only a continuous backup has")
     .addOption(

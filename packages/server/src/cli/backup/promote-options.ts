@@ -22,6 +22,7 @@ const OTHER_MODES = [
   "before",
   "timeline",
   "match",
+  "keysFrom",
   "database",
   "output",
   "replace",

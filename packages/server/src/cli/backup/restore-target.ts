@@ -2,7 +2,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import * as data from "../../transfer/data/index.ts";
 import { isPartial } from "../../transfer/driver/index.ts";
-import { type Backup, findBackup } from "../../transfer/jobs/find-backup.ts";
+import { findBackup } from "../../transfer/jobs/find-backup.ts";
 import { type Restored, type RestoreJob, restoreToFile, restoreToStore } from "../../transfer/jobs/restore.ts";
 import type { ChoiceOptions } from "../../transfer/restore/choice.ts";
 import { describeArchivedSettings, unusualSettings } from "../../transfer/restore/settings.ts";
@@ -21,10 +21,14 @@ import {
 import { addressOfAll, retryOptionsOf, type TransferOptions } from "../copying/transfer.ts";
 import { stoppable } from "../interrupt.ts";
 import type { ConnectionOptions } from "../options/connection.ts";
+import { type SelectionOptions, selectionOf } from "../options/selection.ts";
 
-export interface RestoreOptions extends ConnectionOptions, ExistingOptions, TransferOptions, ChoiceOptions {
-  readonly match?: readonly string[];
-  readonly database?: number;
+export interface RestoreOptions
+  extends ConnectionOptions,
+    ExistingOptions,
+    TransferOptions,
+    ChoiceOptions,
+    SelectionOptions {
   readonly users?: true;
   readonly settings?: true;
   readonly output?: string;
@@ -34,9 +38,10 @@ export async function restore(source: string, options: RestoreOptions): Promise<
   const target = options.output === undefined ? resolveCluster(options, "changes") : outputFile(options.output);
   const isFile = typeof target === "string";
   const [reporter, stopper] = [new Reporter(options, isFile ? target : undefined), new AbortController()];
+  const selection = { ...(await selectionOf(options)), users: options.users };
   const job: RestoreJob = {
     backup: await findBackup(source, options, reporter.monitor),
-    selection: { match: options.match, database: options.database, users: options.users },
+    selection,
     existing: existingOf(options),
     restoresSettings: options.settings === true,
     signal: stopper.signal,
@@ -52,7 +57,7 @@ export async function restore(source: string, options: RestoreOptions): Promise<
       ? restoreToFile(job, target)
       : data.Store.using(await addressOfAll(target), retryOptionsOf(options), (store) => restoreToStore(job, store));
   try {
-    return summarize(await stoppable(stop, run), job.backup, options, reporter);
+    return summarize(await stoppable(stop, run), job, options, reporter);
   } catch (error) {
     if (!job.signal.aborted) throw error;
     const advice = isFile ? "" : " The keys that it has stored stay, and --skip-existing accepts them.";
@@ -60,7 +65,12 @@ export async function restore(source: string, options: RestoreOptions): Promise<
   }
 }
 
-function summarize(report: Restored, { place }: Backup, options: RestoreOptions, reporter: Reporter): ExitCode {
+function summarize(
+  report: Restored,
+  { backup, selection }: RestoreJob,
+  options: RestoreOptions,
+  reporter: Reporter,
+): ExitCode {
   const { matched, expired, unusedSettings } = report;
   warnIfKept(report);
   let text =
@@ -74,11 +84,11 @@ function summarize(report: Restored, { place }: Backup, options: RestoreOptions,
   if (unusedSettings !== undefined) text += describeArchivedSettings(unusedSettings);
   text += data.describeLeftOut(expired, "expired since then");
   if (matched === 0)
-    text += `The backup has no ${isPartial(options) ? "matching " : ""}keys. --list shows the other times.\n`;
+    text += `The backup has no ${isPartial(selection) ? "matching " : ""}keys. --list shows the other times.\n`;
   // The newest state is empty after a wrong FLUSHALL, and after a replacement cluster has begun to archive.
-  const lacksKeys = matched === 0 && (isPartial(options) || (options.at ?? options.before) === undefined);
+  const lacksKeys = matched === 0 && (isPartial(selection) || (options.at ?? options.before) === undefined);
   const fields = {
-    backup: place,
+    backup: backup.place,
     ...reportFields(report),
     matched,
     expiredSince: reasonFields(expired),

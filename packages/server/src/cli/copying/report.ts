@@ -86,13 +86,8 @@ export function warnIfKept({ earlierKeptAs }: TransferReport): void {
     warn(`warning: the export has no keys, so the file that it replaces is kept as ${earlierKeptAs}.\n`);
 }
 
-const tallyFields = ({ count, named }: data.KeyTally): object => ({
-  count,
-  keys: named.map(({ database, key }) => ({ database, key: data.encodeBytes(key) })),
-});
-
 export const reasonFields = ({ byReason }: data.LeftOut): object[] =>
-  Array.from(byReason, ([reason, keys]) => ({ reason, ...tallyFields(keys) }));
+  Array.from(byReason, ([reason, keys]) => ({ reason, ...data.tallyFields(keys) }));
 
 export const leftOutIndexFields = (indexes: readonly data.LeftOutIndex[]): object[] =>
   indexes.map(({ name, reason }) => ({ name: data.encodeBytes(name), reason }));
@@ -112,7 +107,7 @@ export function reportFields(report: TransferReport): object {
     keys: written.stored,
     existing: written.existing,
     expired: written.expired,
-    differing: tallyFields(written.differing),
+    differing: data.tallyFields(written.differing),
     leftOut: [written.leftOut, report.missing].flatMap(reasonFields),
     scripts: { count: scripts.texts.length, refusal: unread.scripts ?? scripts.refusal },
     functions: {

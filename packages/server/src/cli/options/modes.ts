@@ -18,6 +18,7 @@ export const TARGET_FLAGS: ReadonlySet<string> = new Set([
   "--shard",
   "--database",
   "--match",
+  "--keys-from",
 ]);
 
 export type Mode = {

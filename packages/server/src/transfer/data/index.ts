@@ -37,8 +37,9 @@ export { PageLoader, type PageRef } from "./cluster-snapshot/page-loader.ts";
 export { readRows, type StoredKey } from "./cluster-snapshot/read-rows.ts";
 export { readStringRange } from "./cluster-snapshot/value-walk.ts";
 export { type Coverage, covering, EVERY_DATABASE, EVERY_SLOT, mustCover } from "./coverage.ts";
-export { encodeBytes } from "./export-file/json-bytes.ts";
+export { decodeBytes, encodeBytes, InvalidLine } from "./export-file/json-bytes.ts";
 export { type LineChecks, lineChecksFor } from "./export-file/line-checks.ts";
+export { linesOf } from "./export-file/lines.ts";
 export { type ExportHandlers, type ExportSummary, originOf, readInput } from "./export-file/read-file.ts";
 export {
   DOUBTFUL,
@@ -110,14 +111,16 @@ export { readDatabase, readStore } from "./reading/read-store.ts";
 export { type RoleOptions, RoleWatch } from "./reading/role-watch.ts";
 export { scanAllKeys, showsMovingSlot } from "./reading/scan.ts";
 export { Source } from "./reading/source.ts";
-export { type DataRecord, type KeyName, type KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
+export { type DataRecord, type KeyName, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 export {
   countOfKeys,
   describeLeftOut,
+  describeNames,
   describeScripts,
   describeUsers,
   describeWritten,
   pace,
+  tallyFields,
 } from "./report.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./store/databases.ts";
 export { Info } from "./store/info.ts";
@@ -156,6 +159,6 @@ export {
   type Value,
   withFieldExpiry,
 } from "./values/value.ts";
-export { EXPIRY_TOLERANCE_MS } from "./writing/compare.ts";
+export { compare, EXPIRY_TOLERANCE_MS, isSameRecord } from "./writing/compare.ts";
 export { EvictionWatch, evictionLimitOf, mustFitCeiling } from "./writing/eviction.ts";
 export { type Existing, nothingWritten, Writer, type Written } from "./writing/write.ts";

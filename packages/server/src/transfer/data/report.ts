@@ -1,6 +1,7 @@
 import { LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "../../core/execution/scripting/index.ts";
 import { describeBytes } from "../../remote/types.ts";
 import { countOf, formatNumber } from "../../terminal/output.ts";
+import { encodeBytes } from "./export-file/json-bytes.ts";
 import type { StoredScripts } from "./extras/scripts.ts";
 import type { KeyTally, LeftOut } from "./record.ts";
 import type { Written } from "./writing/write.ts";
@@ -14,7 +15,7 @@ export function pace(keys: number, startedMs: number): string {
 }
 
 /** `: "a", "b" in database 2, and 7 more` */
-function names({ named, count: total }: KeyTally): string {
+export function describeNames({ named, count: total }: Pick<KeyTally, "named" | "count">): string {
   if (named.length === 0) return "";
   const shown = named.map(
     ({ key, database }) => describeBytes(key) + (database === 0 ? "" : ` in database ${database}`),
@@ -22,9 +23,16 @@ function names({ named, count: total }: KeyTally): string {
   return `: ${shown.join(", ")}${total > named.length ? `, and ${formatNumber(total - named.length)} more` : ""}`;
 }
 
+export const tallyFields = ({ count, named }: KeyTally): object => ({
+  count,
+  keys: named.map(({ database, key }) => ({ database, key: encodeBytes(key) })),
+});
+
 /** One line for each reason. */
 export const describeLeftOut = ({ byReason }: LeftOut, label = "left out"): string =>
-  [...byReason].map(([reason, keys]) => `${label}: ${countOfKeys(keys.count)} (${reason})${names(keys)}\n`).join("");
+  [...byReason]
+    .map(([reason, keys]) => `${label}: ${countOfKeys(keys.count)} (${reason})${describeNames(keys)}\n`)
+    .join("");
 
 const TOO_MANY_SCRIPTS =
   ", more than a shard keeps. A sherd that loads them evicts some, which clients must load again.";
@@ -45,7 +53,7 @@ export function describeWritten({ existing, expired, differing, leftOut }: Writt
   if (existing > 0) text += `already present: ${countOfKeys(existing)}\n`;
   if (expired > 0) text += `already expired: ${countOfKeys(expired)}\n`;
   if (differing.count > 0) {
-    text += `kept with a different value or TTL: ${countOfKeys(differing.count)}${names(differing)}. `;
+    text += `kept with a different value or TTL: ${countOfKeys(differing.count)}${describeNames(differing)}. `;
     text += "Use --skip-existing to accept such keys, or --replace to overwrite them.\n";
   }
   return text + describeLeftOut(leftOut);

@@ -9,7 +9,9 @@
  */
 export { copySource } from "./copy-source.ts";
 export { fileSink, mayHaveKeys } from "./file-sink.ts";
-export { isPartial, type Selection } from "./selection.ts";
+export { KeyList } from "./key-list.ts";
+export { readKeySet } from "./key-set.ts";
+export { isPartial, KeyFilter, namesKeys, type Selection } from "./selection.ts";
 export { fileSource, openedSource, withSource } from "./sources.ts";
 export { storeSink } from "./store-sink.ts";
 export { transfer } from "./transfer.ts";

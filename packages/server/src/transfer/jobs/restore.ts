@@ -5,6 +5,7 @@ import {
   isPartial,
   type Monitor,
   mayHaveKeys,
+  namesKeys,
   type Selection,
   storeSink,
   type TransferReport,
@@ -36,7 +37,7 @@ export async function restoreToStore(job: RestoreJob, store: data.Store): Promis
   const { selection, existing, restoresSettings, signal, monitor } = job;
   signal.addEventListener("abort", () => store.destroy());
   if (restoresSettings) mustAllowSettings(job.backup, store);
-  if (selection.match === undefined && existing === "compare") await mustBeEmpty(store, selection.database);
+  if (!namesKeys(selection) && existing === "compare") await mustBeEmpty(store, selection.database);
   return withKeys(job, async (source, settings) => {
     const afterKeys =
       restoresSettings && settings !== undefined

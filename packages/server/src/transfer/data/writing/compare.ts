@@ -11,8 +11,8 @@ export const EXPIRY_TOLERANCE_MS = 1_000;
 
 type Comparison = "same" | "different" | "gone";
 
-/** Compares each record with what the store has under its key. A key may occur more than once. */
-export async function compare(reader: Reader, records: readonly DataRecord[]): Promise<Comparison[]> {
+/** Compares each record with what the store has under its key, as `isSameRecord` does. A key may occur more than once. */
+export async function compare(reader: Reader, records: readonly DataRecord[], toleranceMs = 0): Promise<Comparison[]> {
   const results = records.map((): Comparison => "gone");
   const positions = new Map<string, number[]>();
   const keys: Uint8Array[] = [];
@@ -26,7 +26,7 @@ export async function compare(reader: Reader, records: readonly DataRecord[]): P
     async take(found) {
       for (const one of found) {
         for (const at of positions.get(textOf(one.key)) ?? [])
-          results[at] = isSame(one, records[at] as DataRecord) ? "same" : "different";
+          results[at] = isSameRecord(one, records[at] as DataRecord, toleranceMs) ? "same" : "different";
         disposeValue(one.value);
       }
     },
@@ -37,11 +37,14 @@ export async function compare(reader: Reader, records: readonly DataRecord[]): P
   return results;
 }
 
-function isSame(one: DataRecord, other: DataRecord): boolean {
+type Contents = Pick<DataRecord, "value" | "expiresAtMs">;
+
+/** Whether the values are equal now, and the expiry times differ by at most `toleranceMs`. It disposes of nothing. */
+export function isSameRecord(one: Contents, other: Contents, toleranceMs = 0): boolean {
   const isSameExpiry =
     one.expiresAtMs === undefined || other.expiresAtMs === undefined
       ? one.expiresAtMs === other.expiresAtMs
-      : Math.abs(one.expiresAtMs - other.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
+      : Math.abs(one.expiresAtMs - other.expiresAtMs) <= toleranceMs;
   if (!isSameExpiry) return false;
   if (!(one.value instanceof ChunkedValue || other.value instanceof ChunkedValue))
     return Buffer.compare(one.value, other.value) === 0;

@@ -11,7 +11,7 @@ import type { Call, Store } from "../store/store.ts";
 import { TRANSFER_TYPES } from "../types/table.ts";
 import { smallValueOf } from "../values/small-values.ts";
 import { ChunkedValue, firstPart } from "../values/value.ts";
-import { compare } from "./compare.ts";
+import { compare, EXPIRY_TOLERANCE_MS } from "./compare.ts";
 import { restoreCommand, setCommand, sparseSetCommand } from "./create-command.ts";
 import { type Outcome, storeStaged } from "./staging.ts";
 import { WriteQueue } from "./write-queue.ts";
@@ -239,6 +239,7 @@ export class Writer implements Sink {
     const comparisons = await compare(
       reader,
       existing.map(({ record }) => record),
+      EXPIRY_TOLERANCE_MS,
     );
     for (const [at, { record, sends }] of existing.entries()) {
       // After a lost reply, the key that exists may be the one that this writer stored.
