@@ -46,8 +46,14 @@ export interface MirrorPoint {
   readonly timeMs: number;
 }
 
-/** `point` must be one that a mirror of the same timeline has had while it was whole. */
-export type MirrorGoal = { readonly limits: RoundLimits } | { readonly toMs: number } | { readonly point: MirrorPoint };
+/**
+ * A goal with limits and a time is reached at the first of them. `point` must be one that a mirror of the same timeline
+ * has had while it was whole.
+ */
+export type MirrorGoal =
+  | { readonly limits: RoundLimits }
+  | { readonly toMs: number; readonly limits?: RoundLimits }
+  | { readonly point: MirrorPoint };
 
 interface MirroredSegment {
   readonly number: number;
@@ -57,6 +63,7 @@ interface MirroredSegment {
 }
 
 const isBefore = (one: BatchId, other: BatchId): boolean => compareBatchIds(one, other) < 0;
+const limitsOf = (goal: MirrorGoal): RoundLimits | undefined => ("limits" in goal ? goal.limits : undefined);
 const earliestOf = (logs: readonly MirrorLog[]): MirrorLog | undefined =>
   logs.reduce((first, log) => (log.nextMs < (first as MirrorLog).nextMs ? log : first), logs[0]);
 
@@ -237,11 +244,11 @@ export class Mirror {
   }
 
   #hasReached(goal: MirrorGoal): boolean {
-    if (!("limits" in goal)) return "toMs" in goal && this.#timeMs >= goal.toMs;
+    if ("toMs" in goal && this.#timeMs >= goal.toMs) return true;
+    const limits = limitsOf(goal);
+    if (limits === undefined) return false;
     const { keyCount, pageCount } = this.#changes as MirrorChanges;
-    return (
-      keyCount >= goal.limits.keysMax || pageCount >= ROUND_PAGES_MAX || this.#roundBytes >= goal.limits.logBytesMax
-    );
+    return keyCount >= limits.keysMax || pageCount >= ROUND_PAGES_MAX || this.#roundBytes >= limits.logBytesMax;
   }
 
   #arriveAt(point: MirrorPoint): number | undefined {
@@ -268,7 +275,7 @@ export class Mirror {
 
   /** Applies at least one command, unless that would apply a batch. It stops after a commit record. */
   *#step(log: MirrorLog, goal: MirrorGoal, toMs: number, goalLsn: Lsn): StoreTask {
-    const { entries, endLsn } = log.peek(toMs, "limits" in goal ? goal.limits.logBytesMax - this.#roundBytes : NO_END);
+    const { entries, endLsn } = log.peek(toMs, (limitsOf(goal)?.logBytesMax ?? NO_END) - this.#roundBytes);
     const [startLsn, lastCommit] = [this.#lsnOf(log.group), this.#decisions?.lastCommit];
     const isUnfinished = this.unfinishedBatchOf(log.group) !== undefined;
     yield* this.#apply(log, entries, (shard, lsn) => {

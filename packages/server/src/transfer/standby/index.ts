@@ -15,4 +15,6 @@
  */
 export { LastingFailure } from "./changes/index.ts";
 export { type FollowEnd, followArchive } from "./follow.ts";
+export { openMirror } from "./mirror.ts";
+export type { ArchiveMirror } from "./mirror-types.ts";
 export { promoteStandby } from "./promote.ts";

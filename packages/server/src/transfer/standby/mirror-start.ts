@@ -7,7 +7,7 @@ import { asDamage } from "../archive/frames.ts";
 import { Timeline } from "../archive/timeline.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { cannotContinue } from "./mirror-tail.ts";
-import type { MirrorPosition } from "./mirror-types.ts";
+import type { MirrorPosition, MirrorTime } from "./mirror-types.ts";
 
 export interface MirrorStart {
   readonly timeline: Timeline;
@@ -30,6 +30,18 @@ export async function newestStart(objects: ObjectStore): Promise<MirrorStart> {
   const base = (await timeline?.bases())?.at(-1);
   const last = (await timeline?.end())?.header;
   if (timeline === undefined || base === undefined || last === undefined) throw noBaseYet(objects);
+  return { timeline, bases: [base], last };
+}
+
+export const notCovered = ({ timeline, timeMs }: MirrorTime): SherdError =>
+  new SherdError("SHERD_NOT_RESTORABLE", `Timeline ${timeline} does not cover ${timeText(timeMs)}.`);
+
+/** Chooses the same base as a restore of that time. */
+export async function startAtTime(objects: ObjectStore, time: MirrorTime): Promise<MirrorStart> {
+  const timeline = new Timeline(objects, time.timeline);
+  const base = (await timeline.bases()).findLast(({ fromMs }) => fromMs <= time.timeMs);
+  const last = (await timeline.end()).header;
+  if (base === undefined || last === undefined || last.state.restorableToMs < time.timeMs) throw notCovered(time);
   return { timeline, bases: [base], last };
 }
 

@@ -18,6 +18,12 @@ export interface MirrorPosition extends MirrorPoint {
     | undefined;
 }
 
+/** A restorable time of a timeline. */
+export interface MirrorTime {
+  readonly timeline: number;
+  readonly timeMs: number;
+}
+
 export interface MirrorKey {
   /** The number that clients use. */
   readonly database: number;
@@ -77,7 +83,10 @@ export interface ArchiveMirror {
   /**
    * Returns undefined if the archive has nothing more at present. After an error of the object store, the call may be
    * repeated. `SHERD_NOT_RESTORABLE` means that the archive does not continue from `position`, which is still valid.
+   *
+   * A round has no write after `toMs`, except those that a shard has logged before its part of an earlier cross-shard
+   * batch. The mirror has arrived once `position.timeMs` is at least `toMs`. That time can be later if nothing follows.
    */
-  next(limits?: RoundLimits): Promise<MirrorRound | undefined>;
+  next(limits?: RoundLimits, toMs?: number): Promise<MirrorRound | undefined>;
   close(): Promise<void>;
 }

@@ -123,6 +123,22 @@ test("a batch and the time wait for the last finish, and a rebuilt mirror repeat
   await expect(open({ ...checkpoint, segment: { number: 2, id: "other" } })).rejects.toThrow("another archive");
 });
 
+test("a mirror begins and stops exactly at a time", async () => {
+  const { cluster, store, objects } = await archived();
+  const timesMs = [1, 2, 3, 4].map(() => {
+    cluster.direct("incr b");
+    return cluster.clock.nowMs;
+  });
+  await store();
+  const open = (timeMs: number) => openMirror(objects, { atTime: { timeline: 1, timeMs }, isInterrupted: () => false });
+  const mirror = await open(timesMs[0]!);
+  onTestFinished(() => mirror.close());
+  expect(await changesOf(await mirror.next(undefined, timesMs[2]))).toBe("b:1>3");
+  expect(await mirror.next(undefined, timesMs[2])).toBeUndefined();
+  expect(await changesOf(await mirror.next())).toBe("b:3>4");
+  await expect(open(timesMs[3]! + 1)).rejects.toThrow("does not cover");
+});
+
 test("neither a move of slots nor the removal of shards changes a key, and a failed read can be repeated", async () => {
   const { cluster, mirror, store, objects, open } = await archived();
   cluster.direct("set b 1");

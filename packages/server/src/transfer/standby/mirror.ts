@@ -9,20 +9,23 @@ import { rowsOf } from "../archive/catalog.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { type ReplayOptions, ReplayRunner } from "../restore/replay-runner.ts";
 import { LastingFailure } from "./changes/index.ts";
-import { newestStart, noBaseYet, startBefore } from "./mirror-start.ts";
+import { type MirrorStart, newestStart, noBaseYet, notCovered, startAtTime, startBefore } from "./mirror-start.ts";
 import { keysOf, roundOf, stateOf } from "./mirror-state.ts";
 import { openMirrorStore } from "./mirror-store.ts";
 import { cannotContinue, TimelineTail } from "./mirror-tail.ts";
-import type { ArchiveMirror, MirrorPosition } from "./mirror-types.ts";
+import type { ArchiveMirror, MirrorPosition, MirrorTime } from "./mirror-types.ts";
 import { upstreamOf } from "./mirror-upstream.ts";
 
 const ROUND_LIMITS: RoundLimits = { keysMax: 5_000, logBytesMax: 4 * 1024 * 1024 };
 /** A round also ends after this many segments, so that the position advances while a quiet log is caught up. */
 const ROUND_SEGMENTS_MAX = 256;
 
-type MirrorOptions = ReplayOptions & { readonly at?: MirrorPosition | undefined };
+type MirrorOptions = ReplayOptions & {
+  readonly at?: MirrorPosition | undefined;
+  readonly atTime?: MirrorTime | undefined;
+};
 
-/** Builds a mirror at the position `at`, or at the newest restorable time. The caller must close it. */
+/** Builds a mirror at the position `at`, at `atTime`, or at the newest restorable time. The caller must close it. */
 export async function openMirror(objects: ObjectStore, options: MirrorOptions): Promise<ArchiveMirror> {
   const runner = new ReplayRunner(options, openMirrorStore);
   try {
@@ -41,26 +44,31 @@ function rethrow(error: unknown): never {
   throw new LastingFailure(error.code, error.detail, { advice, cause: error });
 }
 
-async function build(
-  objects: ObjectStore,
-  runner: ReplayRunner,
-  { at, startProgress }: MirrorOptions,
-): Promise<Feeder> {
-  const { timeline, bases, last } = await (at === undefined ? newestStart(objects) : startBefore(objects, at));
+function startOf(objects: ObjectStore, { at, atTime }: MirrorOptions): Promise<MirrorStart> {
+  if (at !== undefined) return startBefore(objects, at);
+  return atTime === undefined ? newestStart(objects) : startAtTime(objects, atTime);
+}
+
+async function build(objects: ObjectStore, runner: ReplayRunner, options: MirrorOptions): Promise<Feeder> {
+  const { at, atTime, startProgress } = options;
+  const { timeline, bases, last } = await startOf(objects, options);
   const [base] = bases;
   const header = await timeline.header(base.lastSegment);
   const { replay, scratch } = await runner.load(timeline.mapOf(header), rowsOf(timeline, base));
   const [mirror, tail] = [new Mirror(replay, base.firstSegment), new TimelineTail(timeline, bases, last.number)];
   tail.doubt = at?.doubt;
   const feeder = new Feeder(mirror, tail, runner, scratch.store, header);
-  const progress = startProgress?.("replaying the log (segments)", (at?.segment ?? last).number - tail.last.number);
+  const total = atTime === undefined ? (at?.segment ?? last).number - tail.last.number : undefined;
+  const progress = startProgress?.("replaying the log (segments)", total);
   const goesOn = (): boolean => {
     progress?.update(tail.last.number + 1 - base.firstSegment);
     return true;
   };
   try {
-    const end = await feeder.feed(at === undefined ? { toMs: last.state.restorableToMs } : { point: at }, goesOn);
+    const toMs = atTime?.timeMs ?? last.state.restorableToMs;
+    const end = await feeder.feed(at === undefined ? { toMs } : { point: at }, goesOn);
     if (end instanceof SherdError) throw end;
+    if (atTime !== undefined && end === "paused") throw notCovered(atTime);
     if (at !== undefined && end === "paused") throw cannotContinue("the archive ends before its position");
     if (!mirror.isWhole || mirror.point.timeMs < base.fromMs) throw noBaseYet(objects);
   } finally {
@@ -84,10 +92,10 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
       return state;
     },
     keys: () => keysOf(view),
-    async next(limits = ROUND_LIMITS) {
+    async next(limits = ROUND_LIMITS, toMs = Number.POSITIVE_INFINITY) {
       const hasRound = (): boolean => mirror.isWhole && (mirror.hasApplied || mirror.point.timeMs > position.timeMs);
       const end = await feeder
-        .feed({ limits }, (segments) => segments < ROUND_SEGMENTS_MAX || !hasRound())
+        .feed({ limits, toMs }, (segments) => segments < ROUND_SEGMENTS_MAX || !hasRound())
         .catch(rethrow);
       if (!hasRound()) {
         if (end instanceof SherdError) throw end;
