@@ -394,7 +394,7 @@ test("small collections reach sherd with and without RESTORE, by users with the 
     expect(await importAs(user)).toMatch(/imported 5 keys.*already expired: 1 key/s);
     expect(await stateNow()).toEqual(state);
     await run(node, "HSET hash c 3", "PEXPIRE list 900000");
-    expect(await importAs(user, "--skip-existing")).toContain("already present: 5 keys");
+    expect(await importAs(user, "--skip-existing")).toMatch(/--skip-existing accepts: [23] keys/);
     await expect(importAs(user)).rejects.toThrow(/different value or TTL: [23] keys/);
     expect(await importAs(user, "--replace")).toContain("imported 5 keys");
     expect(await stateNow()).toEqual(state);

@@ -21,7 +21,7 @@ import {
   type RespValue,
   shareClasses,
 } from "./protocol/index.ts";
-import { Timer } from "./timer.ts";
+import { extensionMsOf, Timer } from "./timer.ts";
 
 /** Sends a command and resolves with its reply. */
 export type Ask = (command: readonly string[]) => Promise<RespValue>;
@@ -124,6 +124,8 @@ export class RespConnection implements AsyncDisposable {
   /** The reply timeout starts no earlier than this, because a large command takes time to send and to replicate. */
   #largeWriteUntilMs = 0;
   #graceUntilMs: number;
+  /** The reply timeout that was last extended. */
+  #extendedDueMs = 0;
   #replyTimer: Timer | undefined;
   #connectTimer: Timer;
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
@@ -287,8 +289,13 @@ export class RespConnection implements AsyncDisposable {
 
   #mustOpenWithin(usualMs: number): Timer {
     const timeoutMs = Math.max(usualMs, Math.ceil(this.#graceUntilMs - performance.now()));
-    return new Timer(() => {
+    const dueMs = performance.now() + timeoutMs;
+    const giveUp = (): void =>
       this.#closeWith(this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${timeoutMs} ms.`));
+    return new Timer(() => {
+      const extensionMs = extensionMsOf(performance.now() - dueMs, timeoutMs);
+      if (extensionMs > 0) this.#connectTimer = new Timer(giveUp, extensionMs);
+      else giveUp();
     }, timeoutMs);
   }
 
@@ -421,7 +428,11 @@ export class RespConnection implements AsyncDisposable {
     this.#replyTimer = undefined;
     if (this.inflight === 0 || this.#state === "closed") return;
     const dueMs = Math.max(this.#lastReplyMs, this.#largeWriteUntilMs) + this.#replyTimeoutMs;
-    const leftMs = Math.max(dueMs, this.#graceUntilMs) - performance.now();
+    let leftMs = Math.max(dueMs, this.#graceUntilMs) - performance.now();
+    if (leftMs <= 0 && this.#extendedDueMs !== dueMs) {
+      this.#extendedDueMs = dueMs;
+      leftMs = extensionMsOf(-leftMs, this.#replyTimeoutMs);
+    }
     if (leftMs > 0) {
       // A reply can end the grace period early, so the next check is at most one timeout away.
       this.#replyTimer = new Timer(() => this.#checkReplyTimeout(), Math.min(leftMs, this.#replyTimeoutMs));

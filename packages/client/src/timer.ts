@@ -21,6 +21,16 @@ export class Timer {
   }
 }
 
+/** A timer may be this late on an idle event loop. */
+const USUAL_LATENESS_MS = 10;
+
+/**
+ * After this process was busy, Node runs the timers before it reads what has arrived meanwhile. So a timeout for a server
+ * that is noticed late is extended once, by the time that this returns.
+ */
+export const extensionMsOf = (lateMs: number, timeoutMs: number): number =>
+  lateMs > USUAL_LATENESS_MS ? Math.min(lateMs, timeoutMs) : 0;
+
 /** Waits until `event` settles or the time has passed. */
 export function waitAtMost(delayMs: number, event: Promise<unknown>): Promise<unknown> {
   let timer: Timer;

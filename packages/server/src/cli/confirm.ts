@@ -1,10 +1,10 @@
 import { createInterface } from "node:readline/promises";
 import { writeText } from "../terminal/output.ts";
 
-/** Asks the operator to type a word. The end of the input counts as a no. */
-export async function confirm(word: string): Promise<boolean> {
+/** Asks the operator to type a word. The end of the input counts as a no, and so does `signal`. */
+export async function confirm(word: string, signal?: AbortSignal): Promise<boolean> {
   writeText(`Type "${word}" to carry out this plan, or pass --yes: `);
-  const lines = createInterface({ input: process.stdin, terminal: false });
+  const lines = createInterface({ input: process.stdin, terminal: false, ...(signal && { signal }) });
   try {
     for await (const line of lines) return line.trim() === word;
     return false;

@@ -35,7 +35,7 @@ export function register(program: Command): void {
 
 async function copyKeys(options: CopyOptions): Promise<ExitCode> {
   const { copy } = await import("../transfer/jobs/copy.ts");
-  const { describeStored, isOk, Reporter, reportFields } = await import("./copying/report.ts");
+  const { adviceOnConflicts, describeStored, isOk, Reporter, reportFields } = await import("./copying/report.ts");
   const [to, from] = [await addressOfSide(options, "to", "changes"), await addressOfSide(options, "from", "reads")];
   const reporter = new Reporter(options);
   const wanted = options.requireSnapshot === true ? "always" : "from-sherd";
@@ -50,6 +50,7 @@ async function copyKeys(options: CopyOptions): Promise<ExitCode> {
   });
   const { written, otherDatabases } = report;
   let text = reporter.headline("copied", written.stored, written.stored + written.existing) + describeStored(report);
+  text += adviceOnConflicts(report);
   if (otherDatabases.length > 0)
     text += `--from names database ${from.database}; other databases with keys were not copied: ${otherDatabases.join(", ")}\n`;
   return reporter.finish(isOk(report), { ...reportFields(report), otherDatabases }, text + report.note);

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { DATABASES } from "../core/base/index.ts";
 import { addPromoteOptions, checkPromoteOptions, type PromoteOptions } from "./backup/promote-options.ts";
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
@@ -8,6 +9,7 @@ import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
 import { refuseOtherUrl } from "./options/locations.ts";
+import { integerIn } from "./options/options.ts";
 import { addSelectionOptions } from "./options/selection.ts";
 
 export function register(program: Command): void {
@@ -54,6 +56,11 @@ export function register(program: Command): void {
       new Option("--allow-doubtful", "also restore a time whose values may be wrong").conflicts(["follow", "promote"]),
     );
   addSelectionOptions(command)
+    .addOption(
+      new Option("--into-database <number>", "with --database: store its keys in this other, empty database")
+        .argParser(integerIn(0, DATABASES - 1))
+        .conflicts(["follow", "promote", "output", "undo"]),
+    )
     .option("--users", "also create or replace the ACL users that the backup has")
     .option("--settings", "also restore the cluster's settings, which only a continuous backup has")
     .addOption(
@@ -66,7 +73,9 @@ export function register(program: Command): void {
       ]),
     );
   addPromoteOptions(command);
-  addTransferOptions(addExistingOptions(addConnectionOptions(command, "resp"))).action(run);
+  addExistingOptions(addConnectionOptions(command, "resp"), "keep existing keys, and exit with 1 if one differs");
+  command.option("--yes", "with --replace on a terminal: do not ask before it overwrites other values");
+  addTransferOptions(command).action(run);
 }
 
 function run(
@@ -76,6 +85,8 @@ function run(
 ): Promise<void> {
   checkPromoteOptions(command);
   for (const location of [source, options.output ?? ""]) refuseOtherUrl(command, location);
+  if (options.intoDatabase !== undefined && options.database === undefined)
+    command.error("error: option '--into-database' needs option '--database'");
   if (options.promote === true)
     return runSubcommand(async () => (await import("./backup/promote.ts")).promote(source, options));
   if (options.follow === true)

@@ -7,10 +7,13 @@ export interface ExistingOptions {
   readonly skipExisting?: true;
 }
 
-export function addExistingOptions(command: Command): Command {
+export function addExistingOptions(
+  command: Command,
+  skipHelp = "keep existing keys, and exit with 0 even if some differ",
+): Command {
   return command
     .option("--replace", "overwrite existing keys (default: keep them, and exit with 1 if one differs)")
-    .addOption(new Option("--skip-existing", "keep existing keys, whatever they hold").conflicts("replace"));
+    .addOption(new Option("--skip-existing", skipHelp).conflicts("replace"));
 }
 
 export function existingOf({ replace, skipExisting }: ExistingOptions): Existing {

@@ -5,7 +5,7 @@ import { importFile } from "../../transfer/jobs/import.ts";
 import { resolveCluster } from "../admin/address.ts";
 import type { ConnectionOptions } from "../options/connection.ts";
 import { type ExistingOptions, existingOf } from "./existing.ts";
-import { describeStored, describeUsers, isOk, Reporter, reportFields } from "./report.ts";
+import { adviceOnConflicts, describeStored, describeUsers, isOk, Reporter, reportFields } from "./report.ts";
 import { addressOfAll, retryOptionsOf, type TransferOptions } from "./transfer.ts";
 
 export interface ImportOptions extends ConnectionOptions, ExistingOptions, TransferOptions {
@@ -31,6 +31,7 @@ export async function runImport(file: string, options: ImportOptions): Promise<E
   const text =
     reporter.headline("imported", report.written.stored, report.selected) +
     describeStored(report) +
+    adviceOnConflicts(report) +
     describeUsers(report, users, "import") +
     data.describeLeftOut(report.missing, format === "rdb" ? "left out" : "missing from this incomplete export");
   return reporter.finish(isOk(report), { format, ...reportFields(report) }, text);

@@ -2,7 +2,7 @@ import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { writeText } from "../../terminal/output.ts";
 import { startProgress } from "../../terminal/progress.ts";
 import * as data from "../../transfer/data/index.ts";
-import type { Monitor, Problem, TransferReport } from "../../transfer/driver/index.ts";
+import { describeFirstKeys, type Monitor, type Problem, type TransferReport } from "../../transfer/driver/index.ts";
 import { printReport, type ReportOptions } from "../admin/report.ts";
 
 /* Turns the report of a transfer into text, JSON and an exit code. */
@@ -71,9 +71,28 @@ export function describeStored(report: TransferReport, isFile = false): string {
     data.describeFunctions(withRefusal(functions, unread.functions)) +
     describeIndexes(report) +
     (indexes.names.length > 0 && !isFile ? data.INDEXES_BUILDING : "") +
-    data.describeWritten(written)
+    data.describeWritten(written) +
+    describeConflicts(report)
   );
 }
+
+/** Restored keys beside a counter that has begun again are lost as the application reuses their ids. */
+export const RECREATED_KEYS_ADVICE: string =
+  "If the application has created one of these keys again, and it is a queue or a counter of ids, its old entries are missing, " +
+  "and new ids can overwrite the restored keys. Stop the programs that add to it, and follow docs/guide/undo.md#queues-and-counters.\n";
+
+function describeConflicts({ conflicts, written: { differing } }: TransferReport): string {
+  if (differing.count === 0) return "";
+  const label = "kept with a different value or TTL";
+  if (conflicts === undefined) return `${label}, which --skip-existing accepts: ${describeFirstKeys(differing)}\n`;
+  return conflicts.describe(`conflicts, ${label}`);
+}
+
+/** What `sherd import` and `sherd copy` add to `describeStored`. */
+export const adviceOnConflicts = ({ problems }: TransferReport): string =>
+  problems.includes("keys-differ")
+    ? `--skip-existing accepts the target's values, and --replace overwrites them. ${RECREATED_KEYS_ADVICE}`
+    : "";
 
 export function describeUsers({ users }: TransferReport, areWanted: boolean, command: "import" | "restore"): string {
   const source = command === "import" ? "file" : "backup";
@@ -107,7 +126,7 @@ export function reportFields(report: TransferReport): object {
     keys: written.stored,
     existing: written.existing,
     expired: written.expired,
-    differing: data.tallyFields(written.differing),
+    differing: report.conflicts?.fields() ?? data.tallyFields(written.differing),
     leftOut: [written.leftOut, report.missing].flatMap(reasonFields),
     scripts: { count: scripts.texts.length, refusal: unread.scripts ?? scripts.refusal },
     functions: {

@@ -19,6 +19,7 @@ export const TARGET_FLAGS: ReadonlySet<string> = new Set([
   "--database",
   "--match",
   "--keys-from",
+  "--into-database",
 ]);
 
 export type Mode = {

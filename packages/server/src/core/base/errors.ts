@@ -137,7 +137,7 @@ export const errorCatalogue = {
   SHERD_NOT_RESTORABLE: "Nothing was restored. `sherd restore SOURCE --list` shows what can be restored.",
   SHERD_NOT_PROMOTED: "Remove the cause, and repeat the promotion (docs/guide/standby.md).",
   SHERD_TARGET_NOT_EMPTY:
-    "Nothing was restored. Use an empty cluster, or choose keys with --match. To add all keys to those that are there, pass --skip-existing, or --replace, which overwrites keys of the same name.",
+    "Nothing was restored. Use an empty cluster, or choose keys with --match. To continue an interrupted restore, pass --skip-existing. To undo a mistake and keep the later writes, use --undo (docs/guide/undo.md).",
   SHERD_LOCAL_CLUSTER:
     "This command needs a running local cluster and its data directory. Start one with `sherd start --data DIR` and pass the same DIR.",
   SHERD_NOT_WHOLE: "The cluster did not become healthy. Check `sherd status` and the nodes' logs.",

@@ -160,5 +160,6 @@ export {
   withFieldExpiry,
 } from "./values/value.ts";
 export { compare, EXPIRY_TOLERANCE_MS, isSameRecord } from "./writing/compare.ts";
+export { DifferenceFinder } from "./writing/difference-finder.ts";
 export { EvictionWatch, evictionLimitOf, mustFitCeiling } from "./writing/eviction.ts";
 export { type Existing, nothingWritten, Writer, type Written } from "./writing/write.ts";

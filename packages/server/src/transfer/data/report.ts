@@ -47,14 +47,10 @@ export function describeScripts({ texts, refusal }: StoredScripts): string {
 
 export const describeUsers = (users: number): string => (users === 0 ? "" : `with ${countOf(users, "user")}\n`);
 
-/** One line for each outcome other than being stored. */
-export function describeWritten({ existing, expired, differing, leftOut }: Written): string {
+/** One line for each outcome other than being stored or differing. */
+export function describeWritten({ existing, expired, leftOut }: Written): string {
   let text = "";
   if (existing > 0) text += `already present: ${countOfKeys(existing)}\n`;
   if (expired > 0) text += `already expired: ${countOfKeys(expired)}\n`;
-  if (differing.count > 0) {
-    text += `kept with a different value or TTL: ${countOfKeys(differing.count)}${describeNames(differing)}. `;
-    text += "Use --skip-existing to accept such keys, or --replace to overwrite them.\n";
-  }
   return text + describeLeftOut(leftOut);
 }

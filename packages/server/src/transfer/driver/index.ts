@@ -8,8 +8,9 @@
  * It does not print, handle signals or choose exit codes. Commands that are replayed (`../replay`) do not pass through it.
  */
 export { copySource } from "./copy-source.ts";
+export { findDifferences } from "./differences.ts";
 export { fileSink, mayHaveKeys } from "./file-sink.ts";
-export { KeyList } from "./key-list.ts";
+export { describeFirstKeys, KeyList } from "./key-list.ts";
 export { readKeySet } from "./key-set.ts";
 export { isPartial, KeyFilter, namesKeys, type Selection } from "./selection.ts";
 export { fileSource, openedSource, withSource } from "./sources.ts";

@@ -9,6 +9,10 @@ import type { ListedKey } from "./key-set.ts";
 const SHOWN_KEYS_MAX = 10;
 const BUFFERED_CHARACTERS_MAX = 64 * 1024;
 
+/** `12 keys: "a", "b", and 10 more` */
+export const describeFirstKeys = ({ count, named }: data.KeyTally): string =>
+  data.countOfKeys(count) + data.describeNames({ count, named: named.slice(0, SHOWN_KEYS_MAX) });
+
 /**
  * Keys that a report must name completely, such as conflicts, in bounded memory. If they are many, they go to a new
  * file that `--keys-from` reads. What no file takes goes to `warn`. The owner calls `close`, also after a failure.
@@ -46,10 +50,9 @@ export class KeyList extends data.KeyTally {
   /** `label: 12 keys: "a", "b", and 10 more`, and where they all are. It is empty without keys. Call `close` first. */
   describe(label: string): string {
     if (this.count === 0) return "";
-    const names = data.describeNames({ count: this.count, named: this.named.slice(0, SHOWN_KEYS_MAX) });
     const places = [this.file ?? [], this.#hasFailed ? "the standard error" : []].flat().join(" and ");
     const where = places === "" ? "" : `All of them are listed in ${places}\n`;
-    return `${label}: ${data.countOfKeys(this.count)}${names}\n${where}`;
+    return `${label}: ${describeFirstKeys(this)}\n${where}`;
   }
 
   /** The same for `--json`. */

@@ -9,6 +9,8 @@ export interface Selection {
   /** A key must also be one of these. */
   readonly keys?: KeySet | undefined;
   readonly database?: number | undefined;
+  /** The database in which the sink gets the keys. Without `database`, they could collide there. */
+  readonly intoDatabase?: number | undefined;
   readonly users?: boolean | undefined;
   /** Names the keys whose TTL has passed in the report, and says whether the sink still gets them. */
   readonly expired?: "keep" | "drop";
@@ -21,7 +23,8 @@ export const namesKeys = ({ match, keys }: Selection): boolean => match !== unde
 export const isPartial = (selection: Selection): boolean => namesKeys(selection) || selection.database !== undefined;
 
 /** Indexes belong to database 0, whose flush drops them, so they come with all its keys. */
-export const hasIndexes = (selection: Selection): boolean => !namesKeys(selection) && (selection.database ?? 0) === 0;
+export const hasIndexes = (selection: Selection): boolean =>
+  !namesKeys(selection) && (selection.database ?? 0) === 0 && (selection.intoDatabase ?? 0) === 0;
 
 const EXPIRY_REASONS = { keep: "in the file, but an import skips them", drop: "not restored" } as const;
 
@@ -60,7 +63,8 @@ export class KeyFilter {
     const nowMs = Date.now();
     const picked = keepRecords(records, (record) => this.#picks(record, nowMs));
     this.selected += picked.length;
-    return picked;
+    const { intoDatabase: database } = this.#selection;
+    return database === undefined ? picked : picked.map((record) => ({ ...record, database }));
   }
 
   /** Returns checks that ignore what is not selected. */

@@ -1,5 +1,6 @@
 import * as data from "../data/index.ts";
 import { isSuspendedCheckpoint } from "../replay/index.ts";
+import { KeyList } from "./key-list.ts";
 import type { TransferSink } from "./types.ts";
 
 interface StoreSinkOptions {
@@ -13,9 +14,26 @@ interface StoreSinkOptions {
 }
 
 export const storeSink =
-  (store: data.Store, { existing, skipsUnsupported, mayOmitIndexes, afterKeys }: StoreSinkOptions): TransferSink =>
+  (store: data.Store, options: StoreSinkOptions): TransferSink =>
   async (fill, extras) => {
-    const writer = await data.Writer.open(store, existing);
+    const conflicts = options.existing === "skip" ? undefined : new KeyList("conflicts", store.notify);
+    try {
+      const summary = await writingTo(store, options, conflicts)(fill, extras).finally(() => conflicts?.close());
+      return { ...summary, conflicts };
+    } catch (error) {
+      if (conflicts !== undefined && conflicts.count > 0) store.notify(conflicts.describe("conflicts so far"));
+      throw error;
+    }
+  };
+
+const writingTo =
+  (
+    store: data.Store,
+    { existing, skipsUnsupported, mayOmitIndexes, afterKeys }: StoreSinkOptions,
+    differing: data.KeyTally | undefined,
+  ): TransferSink =>
+  async (fill, extras) => {
+    const writer = await data.Writer.open(store, existing, { differing });
     const evictions = await data.EvictionWatch.begin(store);
     const indexWriter = new data.IndexWriter(store, existing === "replace");
     const sink: data.Sink = {

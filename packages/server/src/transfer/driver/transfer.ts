@@ -1,5 +1,7 @@
+import { setImmediate } from "node:timers/promises";
 import type { Progress } from "../../terminal/progress.ts";
 import {
+  type DataRecord,
   type Extras,
   type IndexEntry,
   LeftOut,
@@ -20,7 +22,7 @@ import type {
   TransferSource,
 } from "./types.ts";
 
-interface TransferOptions {
+export interface TransferOptions {
   readonly monitor: Monitor;
   /** Progress is shown only with a label. */
   readonly label?: string;
@@ -61,7 +63,7 @@ export async function transfer(
         checks: checks && filter.restrict(checks),
         async take(records) {
           signal?.throwIfAborted();
-          await target.take(filter.pick(records));
+          await target.take(selection.match === undefined ? filter.pick(records) : await pickInTurns(filter, records));
           done += records.length;
           progress?.update(done);
         },
@@ -87,12 +89,28 @@ export async function transfer(
     note,
     matched: filter.matched,
     selected: filter.selected,
+    unseen: filter.unseen(),
     expired: filter.expired,
     missing,
     unread,
     unselectedIndexes: foundIndexes - indexes.length,
     users: { found: foundUsers, stored: users.length },
   };
+}
+
+/** Many patterns without a literal prefix take long for each key. Meanwhile, replies and signals must be handled. */
+const PICKED_AT_ONCE_MAX = 64;
+const TURN_MS_MAX = 20;
+
+async function pickInTurns(filter: KeyFilter, records: readonly DataRecord[]): Promise<DataRecord[]> {
+  const picked: DataRecord[] = [];
+  for (let at = 0, startedMs = performance.now(); at < records.length; at += PICKED_AT_ONCE_MAX) {
+    picked.push(...filter.pick(records.slice(at, at + PICKED_AT_ONCE_MAX)));
+    if (performance.now() - startedMs < TURN_MS_MAX) continue;
+    await setImmediate();
+    startedMs = performance.now();
+  }
+  return picked;
 }
 
 const describeMismatches = (mismatches: readonly string[]): string =>
@@ -110,7 +128,7 @@ function problemsOf(
   const isRefused = indexes.refused.length > 0;
   const found: Record<Problem, boolean> = {
     "keys-left-out": !written.leftOut.isEmpty || !missing.isEmpty,
-    "keys-differ": written.differing.count > 0,
+    "keys-differ": acceptsExisting !== true && written.differing.count > 0,
     "functions-differ": acceptsExisting !== true && (functions.differing?.length ?? 0) > 0,
     "functions-refused": functions.refusal !== undefined,
     "indexes-differ": acceptsExisting !== true && indexes.differing.length > 0,

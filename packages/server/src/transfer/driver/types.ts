@@ -12,6 +12,8 @@ import type {
   UnreadExtras,
   Written,
 } from "../data/index.ts";
+import type { KeyList } from "./key-list.ts";
+import type { ListedKey } from "./key-set.ts";
 
 /** Receives what the user is told while a command runs. Each text consists of whole lines. */
 export interface Monitor {
@@ -57,7 +59,9 @@ export interface SinkSummary {
   readonly indexes: StoredIndexes;
   /** It is no failure if the target refuses an index. */
   readonly mayOmitIndexes?: boolean | undefined;
-  /** The target may keep its own versions of function libraries and indexes. */
+  /** The same keys as `written.differing`, if they count as a failure. */
+  readonly conflicts?: KeyList | undefined;
+  /** The target may keep its own versions of keys, function libraries and indexes. */
   readonly acceptsExisting?: boolean;
   /** See `WrittenExport`. */
   readonly divertedTo?: string;
@@ -87,6 +91,8 @@ export interface TransferReport extends SinkSummary {
   /** The keys of the selected database and patterns, and those of them that the sink has received. */
   readonly matched: number;
   readonly selected: number;
+  /** The keys of `Selection.keys` that the source lacks. It can be iterated once. */
+  readonly unseen: Iterable<ListedKey>;
   /** See `Selection.expired`. */
   readonly expired: LeftOut;
   /** See `SourceSummary.leftOut`. */

@@ -20,7 +20,7 @@ import { WriteQueue } from "./write-queue.ts";
  * What happens to a key that the target already has:
  *
  * - `compare`: it is kept, and reported if it differs, so an interrupted run can be repeated.
- * - `skip`: it is kept whatever it holds.
+ * - `skip`: the same, but the command does not count a difference as a failure.
  * - `replace`: it gets the record's value and expiry time.
  */
 export type Existing = "compare" | "skip" | "replace";
@@ -30,7 +30,7 @@ const FORBIDDEN = /NOPERM|no permissions|can't run this command|unknown (\w+ )?c
 
 export interface Written {
   stored: number;
-  /** Keys that already existed with the same value and expiry time or, with `skip`, with any. */
+  /** Keys that already existed with the same value and expiry time. */
   existing: number;
   /** Keys that expired before they could be stored. */
   expired: number;
@@ -48,11 +48,18 @@ export const nothingWritten = (): Written => ({
   leftOut: new LeftOut(),
 });
 
+interface WriterOptions {
+  /** Also stores what has expired, for a target in which expiry is suspended. */
+  readonly keepsExpired?: boolean;
+  /** Becomes `written.differing`. */
+  readonly differing?: KeyTally | undefined;
+}
+
 /**
  * Writes records to a store, in batches. Each key appears atomically with its whole value and its expiry time.
  */
 export class Writer implements Sink {
-  readonly written: Written = nothingWritten();
+  readonly written: Written;
   readonly #store: Store;
   readonly #existing: Existing;
   /** Each database has its own connections, and a reader for comparing existing keys. */
@@ -65,25 +72,25 @@ export class Writer implements Sink {
   /** Returns the time up to which keys and fields are skipped as expired. */
   readonly #cutoffMs: () => number;
 
-  private constructor(store: Store, existing: Existing, keepsExpired: boolean) {
+  private constructor(store: Store, existing: Existing, keepsExpired: boolean, differing: KeyTally) {
+    this.written = { ...nothingWritten(), differing };
     this.#cutoffMs = keepsExpired ? () => 0 : () => Date.now();
     this.#store = store;
     this.#existing = existing;
     this.#usesRestore = store.topology.kind === "sherd";
   }
 
-  /** `keepsExpired` also stores what has expired, for a target in which expiry is suspended. */
   static async open(
     store: Store,
     existing: Existing,
-    { keepsExpired = false }: { readonly keepsExpired?: boolean } = {},
+    { keepsExpired = false, differing = new KeyTally() }: WriterOptions = {},
   ): Promise<Writer> {
     const { version = "" } = store.topology;
     if (/^([0-5]|6\.[01])\./.test(version)) {
       const detail = `${store.name} runs Redis ${version}, which has no SET with PXAT. Writing needs Redis 6.2 or newer.`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
-    const writer = new Writer(store, existing, keepsExpired);
+    const writer = new Writer(store, existing, keepsExpired, differing);
     await writer.#open(store.database);
     return writer;
   }
@@ -228,13 +235,10 @@ export class Writer implements Sink {
     else this.written[outcome] += 1;
   }
 
-  /** Counts the records whose keys the target already has, and compares them unless that is not wanted. */
+  /** Counts the records whose keys the target already has, and compares them. */
   async #keep(reader: Reader, existing: readonly Sent[], isRetry = false): Promise<void> {
     const { written } = this;
-    if (this.#existing === "skip" || existing.length === 0) {
-      written.existing += existing.length;
-      return;
-    }
+    if (existing.length === 0) return;
     const gone: DataRecord[] = [];
     const comparisons = await compare(
       reader,
