@@ -24,6 +24,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   "quick-start.md": "It starts its own cluster. The suite `readme` runs it.",
   "sizing.md: Using all cores": "It plans another cluster, with four nodes on each host.",
   "standby.md": "It needs a second site. The suite `standby-guide` runs it.",
+  "undo.md": "It needs an accident and an application. test/e2e/undo-guide.slow.test.ts runs it.",
 };
 
 async function typeAll(operator: Operator, blocks: readonly string[]): Promise<string> {
@@ -80,14 +81,6 @@ export const SPECIAL: Readonly<Record<string, Example>> = {
     await operator.lab.output("a", "sudo systemctl stop sherd-archive");
     await typeAlternatives(operator, block, "drill:done");
     await operator.lab.output("a", "sudo systemctl start sherd-archive");
-  },
-  async "backup.md: Undoing a mistake"(operator, [block]) {
-    const [list, undo] = Array.from(`${block}`.matchAll(/^\$ (.+)/gm), ([, command]) => `${command}`);
-    await typeAll(operator, ["redis-cli set undone earlier; redis-cli flushall; redis-cli set kept later"]);
-    await operator.archived();
-    const id = [...(await operator.type(`${list}`)).matchAll(/^(\S+) .* FLUSHALL$/gm)].at(-1)?.[1];
-    await operator.type(`${undo}`.replace(/\d+-\d+-\d+/, `${id}`));
-    expect(await operator.redis("mget undone kept")).toBe("earlier\nlater");
   },
   async "connecting.md: Sentinel"(operator, [block]) {
     expect(await runProgram(operator, `${block}\nconsole.log(await redis.set("sentinel", 1));`)).toBe("OK\n");

@@ -45,7 +45,7 @@ const ADVICE =
   'Nothing was changed. Each line must be a key, or JSON such as {"database":0,"key":"cart:1"} (docs/run/archives.md).';
 const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INVALID", detail, { advice: ADVICE });
 
-/** Reads a file of plain keys, or of the JSON lines that `KeyList` writes. `-` is standard input. */
+/** Reads a file of plain keys, or of the JSON lines that `KeyList` and `sherd changes` write. `-` is standard input. */
 export async function readKeySet(path: string): Promise<KeySet> {
   const [input, keys] = [await data.openInput(path), new KeySet()];
   let [bytes, number] = [0, 0];
@@ -81,13 +81,14 @@ const tooLong = (name: string): SherdError =>
 function parseLine(line: string): ListedKey | undefined {
   if (line.trim() === "") return undefined;
   if (!/^\s*\{\s*"/.test(line)) return { database: undefined, key: data.decodeBytes(line, KEY_BYTES_MAX, "the key") };
-  let fields: { readonly database?: unknown; readonly key?: unknown };
+  let fields: { readonly database?: unknown; readonly key?: unknown; readonly op?: unknown };
   try {
     fields = JSON.parse(line) as typeof fields;
   } catch {
     throw new data.InvalidLine("the line begins like JSON, but is not valid");
   }
-  const { database, key } = fields;
+  const { database, key, op } = fields;
+  if (op === "cursor") return undefined;
   const isValid = typeof database === "number" && Number.isInteger(database) && database >= 0 && database < DATABASES;
   if (database !== undefined && !isValid)
     throw new data.InvalidLine(`"database" must be a number from 0 to ${DATABASES - 1}`);

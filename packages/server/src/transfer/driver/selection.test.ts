@@ -76,7 +76,7 @@ test.each([
 });
 
 test("a key must pass every criterion, and only the listed keys that do can be lacking", async () => {
-  const keys = await read('a\nb\nother\n{"database":1,"key":"c"}\n{"database":1,"key":"a"}\n');
+  const keys = await read('a\nb\n{"op":"cursor"}\nother\n{"database":1,"key":"c"}\n{"database":1,"key":"a"}\n');
   const filter = new KeyFilter({ keys, match: ["?"] });
   const given = [named("a", 1), named("c", 0), named("d", 0), named("other", 0)];
   expect(given.map((key) => filter.matches(key))).toEqual([true, false, false, false]);
