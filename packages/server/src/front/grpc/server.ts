@@ -61,12 +61,18 @@ export function createGrpcServer(node: NodeApi, options: GrpcServerOptions): Grp
     partials.store.check();
     partials.open.check();
   }, PARTIAL_COMMAND_CHECK_MS);
+  const sockets = new Set<Socket>();
+  const inject = acceptor(server, node, authFailures);
   return {
-    accept: acceptor(server, node, authFailures),
+    accept: (socket) => {
+      sockets.add(socket);
+      socket.once("close", () => sockets.delete(socket));
+      inject(socket);
+    },
     close: async () => {
       health.close();
       maps.close();
-      await close(server);
+      await close(server, sockets);
       clearInterval(checks);
     },
   };
@@ -93,12 +99,14 @@ function acceptor(server: Server, node: NodeApi, authFailures: AuthFailureLimit)
   };
 }
 
-function close(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    const grace = setTimeout(() => server.forceShutdown(), CLOSE_GRACE_MS);
-    server.tryShutdown(() => {
-      clearTimeout(grace);
-      resolve();
-    });
-  });
+/**
+ * Waits for the sockets, because `tryShutdown` never calls back if a session has been destroyed but has not yet emitted
+ * its `close` event.
+ */
+async function close(server: Server, sockets: ReadonlySet<Socket>): Promise<void> {
+  const closed = [...sockets].map((socket) => new Promise((resolve) => socket.once("close", resolve)));
+  const grace = setTimeout(() => server.forceShutdown(), CLOSE_GRACE_MS);
+  server.tryShutdown(() => {});
+  await Promise.all(closed);
+  clearTimeout(grace);
 }
