@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { configDefaults, defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { scaled } from "./packages/server/src/core/base/testing/scale.ts";
 import { TEST_V8_FLAGS } from "./packages/sim/src/v8-flags.ts";
+import { renewingPool } from "./scripts/renewing-pool.ts";
 import { aliases } from "./scripts/sources/aliases.mjs";
 
 const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -47,7 +48,8 @@ const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]):
   test: {
     name,
     testTimeout: scaled(120_000),
-    pool: "forks",
+    pool: renewingPool,
+    setupFiles: [source("scripts/weak-mocks.ts"), source("scripts/measure-memory.ts")],
     execArgv: [...TEST_V8_FLAGS],
     // By default vitest leaves one CPU unused.
     maxWorkers: workers(availableParallelism()),

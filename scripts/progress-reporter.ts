@@ -2,6 +2,7 @@ import { appendFileSync } from "node:fs";
 import { DefaultReporter, type TestCase, type TestModule, type TestSpecification, type Vitest } from "vitest/node";
 import { isQuiet, SETUP_RETRIED } from "./closing-line-reporter.ts";
 import { HeldOutput } from "./held-output.ts";
+import { WORKER_BYTES_MAX } from "./worker-memory.ts";
 
 /** The interval at which the progress line on a terminal is refreshed. */
 const TERMINAL_MS = 1_000;
@@ -108,8 +109,10 @@ export default class ProgressReporter extends DefaultReporter {
     if (this.#held !== undefined && module.ok()) return this.#printQuietProgress();
     const { duration } = module.diagnostic();
     const tests = `${[...module.children.allTests()].length} tests`;
+    const { heldBytes = 0 } = module.meta();
+    const left = heldBytes > WORKER_BYTES_MAX ? `, leaves ${(heldBytes / 2 ** 30).toFixed(1)} GiB in its worker` : "";
     this.log(
-      `${this.#progress()} ${module.state()} ${this.relative(module.moduleId)} (${tests}, ${seconds(duration)})`,
+      `${this.#progress()} ${module.state()} ${this.relative(module.moduleId)} (${tests}, ${seconds(duration)}${left})`,
     );
   }
 

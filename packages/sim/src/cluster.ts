@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { latin1, SEEDS_MAX } from "sherd/core/base";
+import { closeCollectionReaders } from "sherd/core/execution/commands";
 import { LuaRuntimes } from "sherd/core/execution/scripting";
 import { KEY_WAIT } from "sherd/core/execution/state-machine";
 import {
@@ -94,6 +95,7 @@ export class Cluster {
   readonly observer: Observer;
 
   constructor(world: World, options: ClusterOptions) {
+    closeCollectionReaders();
     this.world = world;
     this.plan = options.plan ?? makePlan(options.nodes, options.shards, options.copies);
     const declared = (info: NodeInfo, at: number): NodeInfo => ({

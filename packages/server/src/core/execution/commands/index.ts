@@ -27,6 +27,7 @@
 
 export { abortCommand } from "../../storage/btree/index.ts";
 export { type AwaitedCommand, awaitReply, parseAwait } from "./awaited-command.ts";
+export { closeCollectionReaders } from "./families/collections/collection-reader.ts";
 export { Packer, packer } from "./families/collections/packer.ts";
 export { peekQueue, type QueueEnd } from "./families/collections/queue-end.ts";
 export {

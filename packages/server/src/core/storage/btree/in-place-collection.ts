@@ -84,6 +84,11 @@ export class InPlaceCollection implements Pages {
     this.typeDataAt = at;
   }
 
+  /** Drops the reference to the page store. */
+  close(): void {
+    this.#pages = undefined;
+  }
+
   /** Discards all pending edits. Call it before the first `recordEdit` of a command. */
   resetEdits(): void {
     this.headEdit.reset(this.head.length);

@@ -5,6 +5,16 @@ import type { CommandContext } from "../../types.ts";
 import { rowOf } from "./collection.ts";
 import { type CollectionType, HASH_BYTES } from "./types.ts";
 
+const readers: CollectionReader[] = [];
+
+/**
+ * Each reader refers to the context of its last command, and so keeps a whole node in memory. A thread that runs one
+ * node after another calls this function, between commands, to release the earlier ones.
+ */
+export function closeCollectionReaders(): void {
+  for (const reader of readers) reader.close();
+}
+
 /**
  * The fast path for reads of a collection. One instance is reused for all commands on its type, and refers to the
  * collection that `find` has opened last.
@@ -25,6 +35,12 @@ export abstract class CollectionReader extends InPlaceCollection {
     super(type.shapes);
     this.type = type;
     this.tree = this.trees[0] as InPlaceTree;
+    readers.push(this);
+  }
+
+  override close(): void {
+    super.close();
+    this.#context = undefined;
   }
 
   get context(): CommandContext {
