@@ -27,6 +27,7 @@ const REPORT_NAMES = [
   "proxy",
   "search",
   "standby",
+  "changes",
   "sweep",
   "text",
   "vectors",

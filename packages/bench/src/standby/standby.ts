@@ -29,6 +29,7 @@ export interface Standby {
   readonly source: RespConnection;
   readonly target: RespConnection;
   readonly followerPid: number;
+  readonly archive: string;
   /** Waits for a moment, and throws if the archiver or the follower has ended. */
   pause(): Promise<void>;
   /** Waits until a new write has reached the target. */
@@ -59,7 +60,15 @@ export function withStandby<Result>(from: ProcessCluster, use: (standby: Standby
       };
       try {
         await caughtUp();
-        return await use({ source, target, followerPid: follower.pid, pause, caughtUp, promote });
+        return await use({
+          source,
+          target,
+          followerPid: follower.pid,
+          archive: archiver.destination,
+          pause,
+          caughtUp,
+          promote,
+        });
       } finally {
         for (const connection of [source, target]) connection.destroy();
         await follower.signal("SIGTERM");

@@ -21,8 +21,8 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   const serves = ["start", "node", "proxy"].includes(first) || (first === "machine" && second.startsWith("-"));
   // A process that has outlived its terminal, as after `disown`, gets EIO. These commands print only their progress there.
   const transfers = ["backup", "copy", "restore", "import"].includes(first) && error.code === "EIO";
-  // Servers keep running without their output, and other commands exit.
-  if (!serves && !transfers) process.exit(EXIT.error);
+  // Servers keep running without their output, and other commands exit. `changes` first removes its copy of the data.
+  if (!serves && !transfers && first !== "changes") process.exit(EXIT.error);
 });
 // There is no place to report that the standard error cannot be written, and the exit code still tells the outcome.
 process.stderr.on("error", () => {});

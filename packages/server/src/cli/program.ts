@@ -42,6 +42,7 @@ const TASKS: Readonly<Record<string, readonly Subcommand[]>> = {
   "Back up and move data:": [
     { name: "backup", summary: "write a dated or continuous backup", load: () => import("./backup.ts") },
     { name: "restore", summary: "restore the keys as of a past time", load: () => import("./restore.ts") },
+    { name: "changes", summary: "print what has changed, from an archive", load: () => import("./changes.ts") },
     { name: "export", summary: "write all keys to a file", load: () => import("./export.ts") },
     { name: "import", summary: "load an export, or Redis' RDB or AOF files", load: () => import("./import.ts") },
     { name: "copy", summary: "copy or migrate keys between two stores", load: () => import("./copy.ts") },

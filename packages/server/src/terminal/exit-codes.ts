@@ -5,7 +5,7 @@ export const EXIT = {
   no: 1,
   /** No result: the usage was wrong, the cluster was unreachable, or the operation failed. */
   error: 2,
-  /** `restore --follow` needs an operator, so a supervisor must not start the command again. */
+  /** `restore --follow` or `changes` needs an operator, so a supervisor must not start the command again. */
   lasting: 3,
 } as const;
 

@@ -6,5 +6,5 @@ export { Archiver } from "./archiver.ts";
 export { inputOf } from "./audit.ts";
 export { ArchivedNodes } from "./nodes.ts";
 export { Restore } from "./restore.ts";
-export { EQUALS_MIRROR, EQUALS_SOURCE } from "./standby-target.ts";
+export { EQUALS_MIRROR, EQUALS_SOURCE, FEED_CONVERGES, FEED_TIMES } from "./standby-target.ts";
 export { ArchiveWorkload } from "./workload.ts";

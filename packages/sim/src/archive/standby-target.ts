@@ -1,4 +1,4 @@
-import type { MirrorView, RoundChanges, StoreTask } from "sherd/core/archive";
+import type { MirrorView, RoundChanges, StoreTask, WriteTimes } from "sherd/core/archive";
 import { DATABASES, latin1, latin1Bytes, SLOT_COUNT, type Slot } from "sherd/core/base";
 import { fillPageName, PAGE_NAME_BYTES } from "sherd/core/execution/state-machine";
 import { idOf, pagesBelow, topPagesOf } from "sherd/core/storage/btree";
@@ -8,6 +8,8 @@ import type { Restored } from "./check.ts";
 
 export const EQUALS_SOURCE = "a drained standby equals its source";
 export const EQUALS_MIRROR = "the rounds of a mirror have all its changes";
+export const FEED_CONVERGES = "a consumer of changes has the cluster's data after any kill";
+export const FEED_TIMES = "a change lies between its two times";
 
 interface Value {
   readonly payload: string;
@@ -93,6 +95,27 @@ export class StandbyTarget {
           if (pages.has(old.valueId)) count("changed pages");
           values.set(name, yield* readValue(round.after, change, row, old, pages.get(old.valueId)));
         }
+      }
+    }
+  }
+
+  /** Applies the first lines that `sherd changes` prints for the round. */
+  *consume({ feed, after }: RoundChanges, lines: number, check: (key: string, times: WriteTimes) => void): StoreTask {
+    let left = lines;
+    for (const { database } of feed.resets) if (left-- > 0) this.#in(database).clear();
+    for (const database of new Set(feed.resets.map((reset) => reset.database))) {
+      for (const part of feed.kept(database)) {
+        for (const { slot, key, row } of yield* part)
+          if (left-- > 0) this.#in(database).set(latin1(key), yield* readValue(after, { database, slot }, row));
+      }
+    }
+    for (const part of feed.written(() => true)) {
+      for (const change of yield* part) {
+        if (left-- <= 0) return;
+        const [values, name] = [this.#in(change.database), latin1(change.key)];
+        if (change.row === undefined) values.delete(name);
+        else values.set(name, yield* readValue(after, change, change.row));
+        check(name, change.writes);
       }
     }
   }

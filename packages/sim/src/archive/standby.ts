@@ -1,10 +1,18 @@
-import { Mirror, type MirrorGoal, type MirrorPoint, MirrorView } from "sherd/core/archive";
+import {
+  Mirror,
+  type MirrorGoal,
+  type MirrorPoint,
+  MirrorView,
+  type RoundChanges,
+  type WriteTimes,
+} from "sherd/core/archive";
 import { type Random, Violation } from "../world/index.ts";
 import type { Base, Segment, Timeline } from "./archiver.ts";
 import { type AuditDependencies, inputOf } from "./audit.ts";
 import { aroundPeriod, checkRestored } from "./check.ts";
+import type { Transfer } from "./ledger.ts";
 import type { Restore } from "./restore.ts";
-import { EQUALS_MIRROR, EQUALS_SOURCE, StandbyTarget } from "./standby-target.ts";
+import { EQUALS_MIRROR, EQUALS_SOURCE, FEED_CONVERGES, FEED_TIMES, StandbyTarget } from "./standby-target.ts";
 
 /** A base that was copied while no client wrote, and the segment that has made it restorable. */
 export interface Drain {
@@ -18,8 +26,13 @@ const UNAPPLIED_BYTES_MAX = [0, 4_000, 1_000_000] as const;
 /** The first applies to each round, and the second to each segment. */
 const LOST_MIRROR_PROBABILITY = 0.08;
 const PAUSE_PROBABILITY = 0.5;
+/** A consumer has applied this many lines of the round that is lost. */
+const APPLIED_LINES = [1, 2, 5, 1_000] as const;
 
-/** Follows one timeline as `sherd restore --follow` does. It sees the segments one by one, as they were stored. */
+/**
+ * Follows one timeline as `sherd restore --follow` does, and as `sherd changes` does for a consumer. It sees the
+ * segments one by one, as they were stored.
+ */
 export class Standby {
   readonly #deps: AuditDependencies;
   readonly #timeline: Timeline;
@@ -28,6 +41,8 @@ export class Standby {
   #mirror: Mirror;
   #lastSegment: number;
   #target: StandbyTarget | undefined;
+  #consumer: StandbyTarget = new StandbyTarget();
+  readonly #transfers: ReadonlyMap<string, Transfer>;
   #checkpoint: MirrorPoint | undefined;
 
   /** The timeline must have a base. */
@@ -35,6 +50,7 @@ export class Standby {
     this.#deps = deps;
     this.#timeline = timeline;
     this.#random = random;
+    this.#transfers = new Map(deps.ledger.transfers.flatMap((one) => one.postings.map(({ key }) => [key, one])));
     this.#scratch = deps.restore("the standby");
     this.#mirror = this.#open(timeline.bases[0] as Base);
     this.#lastSegment = (timeline.bases[0] as Base).lastSegment;
@@ -63,13 +79,16 @@ export class Standby {
     const [random, scratch] = [this.#random, this.#scratch];
     if (this.#target === undefined) {
       if (!this.#feed({ toMs: (this.#timeline.bases[0] as Base).fromMs })) return;
-      this.#target = scratch.complete(StandbyTarget.load(scratch.complete(this.#mirror.pin())));
+      const view = scratch.complete(this.#mirror.pin());
+      this.#target = scratch.complete(StandbyTarget.load(view));
+      this.#consumer = scratch.complete(StandbyTarget.load(view));
       this.#commit(this.#target);
     }
     for (let isFull = true; isFull; ) {
       isFull = this.#feed({ limits: { keysMax: random.pick(KEYS_MAX), logBytesMax: random.pick(LOG_BYTES_MAX) } });
       if (!this.#mirror.isWhole) return;
       if (random.chance(LOST_MIRROR_PROBABILITY)) {
+        this.#consume(scratch.complete(this.#mirror.endRound()), random.pick(APPLIED_LINES));
         this.#rebuild(this.#target, this.#checkpoint as MirrorPoint);
         isFull = true;
       }
@@ -77,7 +96,24 @@ export class Standby {
       scratch.complete(this.#target.apply(round, (what) => this.#count(what)));
       this.#commit(this.#target);
       if (!isFull) this.#compare(this.#target, round.after, EQUALS_MIRROR);
+      this.#consume(round, Number.POSITIVE_INFINITY);
+      // Until the mirror has passed a lost round, the consumer may have some of its changes.
+      if (!isFull) this.#compare(this.#consumer, round.after, FEED_CONVERGES);
     }
+  }
+
+  #consume(round: RoundChanges, lines: number): void {
+    this.#scratch.complete(this.#consumer.consume(round, lines, (key, times) => this.#checkTimes(key, times)));
+  }
+
+  /** The key of a posting is written only once. */
+  #checkTimes(key: string, { afterMs, lastMs }: WriteTimes): void {
+    const transfer = this.#transfers.get(key);
+    if (transfer === undefined) return;
+    const sideAt = (timeMs: number) =>
+      aroundPeriod(this.#deps.clocks.periodOf(timeMs, this.#segment.storedMs))(transfer);
+    if (sideAt(afterMs) === "before" || sideAt(lastMs) === "after")
+      throw new Violation(FEED_TIMES, `${key} is given ${afterMs} to ${lastMs}, for ${JSON.stringify(transfer)}`);
   }
 
   /** The follower has died with a round in progress. */

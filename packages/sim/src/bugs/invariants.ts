@@ -3,6 +3,7 @@
  * throw is not among them, because any mistake in a bug's hooks would violate it.
  */
 export const INVARIANTS = [
+  "a change lies between its two times",
   "SCRIPT LOAD evicts the unused scripts",
   "a recovery reuses no value id",
   "a Bloom filter never forgets an item",
@@ -12,6 +13,7 @@ export const INVARIANTS = [
   "a client cannot use a node's session",
   "a confirmed index covers all committed entries",
   "a connection closes only after its replies",
+  "a consumer of changes has the cluster's data after any kill",
   "a cross-shard transaction is atomic",
   "a delivered entry is pending until XACK",
   "a drained standby equals its source",

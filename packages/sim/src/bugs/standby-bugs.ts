@@ -1,5 +1,5 @@
-import { Mirror, MirrorChanges, RoundChanges } from "sherd/core/archive";
-import { EQUALS_MIRROR, EQUALS_SOURCE } from "../archive/index.ts";
+import { Mirror, MirrorChanges, RoundChanges, RoundFeed } from "sherd/core/archive";
+import { EQUALS_MIRROR, EQUALS_SOURCE, FEED_CONVERGES, FEED_TIMES } from "../archive/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -47,5 +47,22 @@ export const standbyBugs: readonly Bug[] = withProfile("standby", [
     make: () => patched(RoundChanges, () => ({ replacedIn: () => [] })),
     // In such a round, the ledger's swaps are sent as keys too.
     breaks: [...LOSES_CHANGES, "a restore has every earlier write"],
+  },
+  {
+    name: "feed-lacks-kept-keys",
+    what: "a feed empties a database for a swap or a single shard's flush, and omits the keys that it still has",
+    make: () => patched(RoundFeed, () => ({ *kept() {} })),
+    breaks: FEED_CONVERGES,
+  },
+  {
+    name: "feed-time-of-finish",
+    what: "a feed dates a batch from its `finish`, although its clients had their replies before",
+    make: () =>
+      patched(MirrorChanges, ({ setTimes }) => ({
+        setTimes(_afterMs, lastMs) {
+          setTimes.call(this, lastMs - 1, lastMs);
+        },
+      })),
+    breaks: FEED_TIMES,
   },
 ]);

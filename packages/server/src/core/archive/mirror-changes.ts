@@ -16,14 +16,37 @@ import { type OldVersions, UndoLog } from "./undo-log.ts";
 export const CLEARED = -1;
 export const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);
 
+/** A restore of `afterMs` has none of these writes, and one of `lastMs` has them all. The same holds for a mirror. */
+export interface WriteTimes {
+  readonly afterMs: number;
+  readonly lastMs: number;
+}
+
+export interface KeyWrites extends WriteTimes {
+  /** The last write has met a row whose TTL had run out. */
+  readonly hadExpired: boolean;
+}
+
+/** The flushes of a database in any of its slots, or its swaps with one other database. */
+export interface DatabaseReset extends WriteTimes {
+  readonly database: number;
+  readonly swappedWith: number | undefined;
+}
+
 /** What has changed in one slot of one database. */
 export interface SlotChanges {
   /** The keys, as latin1. */
-  readonly keys: Set<string>;
+  readonly keys: Map<string, KeyWrites>;
   /** The page numbers of each value id. */
   readonly pages: Map<number, Set<number>>;
   /** Some of these keys and pages may be missing here. */
   old?: OldVersions;
+}
+
+/** A write has always fetched the old row of a key with a TTL. */
+function hasExpired({ keyspace }: ReplayedGroup, slot: Slot, key: Uint8Array, timeMs: number): boolean {
+  const expiresAtMs = keyspace.expiryOf(slot, key) ?? 0;
+  return expiresAtMs > 0 && expiresAtMs <= timeMs;
 }
 
 /**
@@ -38,13 +61,22 @@ export class MirrorChanges {
    * or CLEARED. On the cluster port, shards flush and swap by themselves, so the slots of a database can differ.
    */
   readonly origins: Map<number, Int8Array> = new Map();
+  readonly resets: Map<string, DatabaseReset> = new Map();
   keyCount = 0;
   pageCount = 0;
   readonly #env: Pick<Env, "latin1">;
   readonly #undo: UndoLog = new UndoLog();
+  #afterMs = 0;
+  #lastMs = 0;
 
   constructor(env: Pick<Env, "latin1">) {
     this.#env = env;
+  }
+
+  /** Sets the `WriteTimes` of the following changes. */
+  setTimes(afterMs: number, lastMs: number): void {
+    this.#afterMs = afterMs;
+    this.#lastMs = lastMs;
   }
 
   observe(shard: ReplayedGroup): void {
@@ -55,7 +87,7 @@ export class MirrorChanges {
         if (!source.ownership.owns(slot) || (isPage && name.length !== PAGE_NAME_BYTES)) return;
         const place = withDatabaseNumber(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot));
         const count = this.keyCount + this.pageCount;
-        this.change(place, name, isPage);
+        this.change(place, name, isPage, !isPage && hasExpired(shard, slot, name, this.#lastMs));
         if (this.keyCount + this.pageCount === count) return;
         // This is the first change in the round, and the keyspace has not made it yet.
         if (isPage) {
@@ -77,8 +109,8 @@ export class MirrorChanges {
     };
   }
 
-  change(slot: Slot, name: Uint8Array, isPage: boolean): void {
-    const changes = this.slots.get(slot) ?? { keys: new Set<string>(), pages: new Map<number, Set<number>>() };
+  change(slot: Slot, name: Uint8Array, isPage: boolean, hadExpired = false): void {
+    const changes: SlotChanges = this.slots.get(slot) ?? { keys: new Map(), pages: new Map() };
     this.slots.set(slot, changes);
     if (isPage) {
       const valueId = valueIdOfPage(name);
@@ -87,9 +119,25 @@ export class MirrorChanges {
       changes.pages.set(valueId, pages.add(pageNumberOf(name)));
       this.pageCount += pages.size - size;
     } else {
-      const { size } = changes.keys;
-      this.keyCount += changes.keys.add(this.#env.latin1(name)).size - size;
+      const key = this.#env.latin1(name);
+      const earlier = changes.keys.get(key);
+      const { afterMs, lastMs } = this.#timesWith(earlier);
+      changes.keys.set(key, { afterMs, lastMs, hadExpired });
+      if (earlier === undefined) this.keyCount += 1;
     }
+  }
+
+  #timesWith(earlier: WriteTimes | undefined): WriteTimes {
+    return {
+      afterMs: Math.min(earlier?.afterMs ?? this.#afterMs, this.#afterMs),
+      lastMs: Math.max(earlier?.lastMs ?? 0, this.#lastMs),
+    };
+  }
+
+  #reset(database: number, swappedWith: number | undefined, ranges: readonly SlotRange[]): void {
+    if (ranges.length === 0 || swappedWith === database) return;
+    const name = `${database} ${swappedWith}`;
+    this.resets.set(name, { database, swappedWith, ...this.#timesWith(this.resets.get(name)) });
   }
 
   #oldVersionsIn(place: Slot): OldVersions {
@@ -101,6 +149,7 @@ export class MirrorChanges {
   clear(database: number, ranges: readonly SlotRange[]): void {
     for (const { from, to } of ranges) this.#originsOf(database).fill(CLEARED, from, to + 1);
     this.#take(database, ranges);
+    this.#reset(database, undefined, ranges);
   }
 
   swap(one: number, other: number, ranges: readonly SlotRange[]): void {
@@ -113,6 +162,8 @@ export class MirrorChanges {
     const [ofOne, ofOther] = [this.#take(one, ranges), this.#take(other, ranges)];
     for (const [slot, changes] of ofOne) this.slots.set(withDatabaseNumber(other, slot), changes);
     for (const [slot, changes] of ofOther) this.slots.set(withDatabaseNumber(one, slot), changes);
+    this.#reset(one, other, ranges);
+    this.#reset(other, one, ranges);
   }
 
   /** Removes the changes of these slots, and returns them by hash slot. */

@@ -38,6 +38,11 @@ export class MirrorLog {
     return this.#timesMs[this.#first] ?? this.#unreadFromMs;
   }
 
+  /** Returns the time of an entry that has been read and not dropped. */
+  timeOf(index: number): number {
+    return this.#timesMs[this.#entries.length - 1 - (this.#lastIndex - index)] as number;
+  }
+
   /** Takes the group's part of `nextSegment`. It copies the entries, so that they do not keep the segment in memory. */
   add(runs: readonly LogRun[], { positions, lastGroup }: RoundsState): void {
     for (const { entries, timesMs } of runs.filter(({ group }) => group === this.group)) {

@@ -8,27 +8,19 @@ import {
   withDatabaseNumber,
 } from "../base/index.ts";
 import { pageNumberOf, valueIdOfPage } from "../execution/state-machine/index.ts";
-import type { KeyedRow, PageName, Pins, Row } from "../storage/store/index.ts";
+import type { KeyedRow, PageName } from "../storage/store/index.ts";
 import { ALL_DATABASES, CLEARED, type MirrorChanges, type SlotChanges } from "./mirror-changes.ts";
+import { RoundFeed } from "./mirror-feed.ts";
+import { type KeyPlace, takeRows, type WithRow } from "./mirror-rows.ts";
 import type { MirrorView, Parts } from "./mirror-view.ts";
 import type { StoreTask } from "./store-task.ts";
-import { copyOfRow } from "./undo-log.ts";
 
-/** A part of the changed keys ends at one of these limits. */
-const PART_KEYS_MAX = 1_000;
-const PART_BYTES: number = 4 * 1024 * 1024;
-
-interface ChangedName {
-  readonly database: number;
-  readonly slot: Slot;
-  readonly key: Uint8Array;
+interface ChangedName extends KeyPlace {
   /** The changed pages of the key's slot, or undefined if the slot's old pages are those of another database. */
   readonly pages: SlotChanges["pages"] | undefined;
 }
 
-export interface ChangedRow extends ChangedName {
-  readonly row: Row | undefined;
-}
+export type ChangedRow = WithRow<ChangedName>;
 
 /**
  * The difference between two states of a mirror. A target applies `swaps`, `cleared` and `keys`, in this order. It is
@@ -40,6 +32,7 @@ export class RoundChanges {
   /** The previous state, with `swaps` and `cleared` applied. */
   readonly before: MirrorView;
   readonly after: MirrorView;
+  readonly feed: RoundFeed;
   readonly #changes: MirrorChanges;
   /** The origin of each database on the target, once it has applied `swaps` and `cleared`. */
   readonly #origins: readonly number[];
@@ -60,6 +53,7 @@ export class RoundChanges {
       page: (database, name) => this.#oldPage(database, name),
     });
     this.after = after;
+    this.feed = new RoundFeed(changes, after);
   }
 
   get isEmpty(): boolean {
@@ -72,9 +66,9 @@ export class RoundChanges {
     for (const [place, { keys, pages }] of this.#changes.slots) {
       const [database, slot] = [databaseOf(place), hashSlotOf(place)];
       if (this.#isReplaced(database, slot)) continue;
-      for (const key of keys) names.push({ database, slot, key: latin1Bytes(key), pages });
+      for (const key of keys.keys()) names.push({ database, slot, key: latin1Bytes(key), pages });
     }
-    while (names.length > 0) yield this.#takeRows(names);
+    while (names.length > 0) yield takeRows(this.after, names);
     for (const database of this.#changes.origins.keys()) {
       for (const range of this.replacedIn(database)) {
         for (const part of this.before.keys(database, range)) yield this.#deleted(database, part);
@@ -116,35 +110,9 @@ export class RoundChanges {
   *#deleted(database: number, oldKeys: StoreTask<readonly KeyedRow[]>): StoreTask<ChangedRow[]> {
     const names = yield* asChanged(database, oldKeys);
     const deleted: ChangedRow[] = [];
-    while (names.length > 0) deleted.push(...(yield* this.#takeRows(names)).filter(({ row }) => row === undefined));
+    while (names.length > 0)
+      deleted.push(...(yield* takeRows(this.after, names)).filter(({ row }) => row === undefined));
     return deleted;
-  }
-
-  /** Removes the last names, and returns their rows. It reads the live keyspaces, which have most of them in memory. */
-  *#takeRows(names: ChangedName[]): StoreTask<ChangedRow[]> {
-    const part = names.slice(-PART_KEYS_MAX).map((name) => {
-      const { shard, numbers } = this.after.ownerOf(name.slot);
-      return { name, shard, slot: withDatabaseNumber(numbers[name.database] as number, name.slot) };
-    });
-    const missing = part.filter(({ name, shard, slot }) => shard.keyspace.get(slot, name.key, false) === undefined);
-    const [pins, budget] = [[] as Pins[], { bytesLeft: PART_BYTES }];
-    for (const shard of new Set(missing.reverse().map((one) => one.shard))) {
-      const rows = missing.flatMap((one) => (one.shard === shard ? { slot: one.slot, key: latin1(one.name.key) } : []));
-      if (budget.bytesLeft > 0) pins.push(yield* shard.fetch(rows, budget));
-    }
-    const taken: ChangedRow[] = [];
-    let bytes = 0;
-    for (const { name, shard, slot } of part.reverse()) {
-      const cached = shard.keyspace.get(slot, name.key, false);
-      const row =
-        cached === undefined ? yield* this.after.row(name.database, name.slot, name.key) : cached && copyOfRow(cached);
-      taken.push({ ...name, row: row ?? undefined });
-      bytes += row?.payload.length ?? 0;
-      if (bytes >= PART_BYTES) break;
-    }
-    for (const one of pins) one.release();
-    names.length -= taken.length;
-    return taken;
   }
 }
 

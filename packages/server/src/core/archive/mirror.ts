@@ -278,7 +278,7 @@ export class Mirror {
     const { entries, endLsn } = log.peek(toMs, (limitsOf(goal)?.logBytesMax ?? NO_END) - this.#roundBytes);
     const [startLsn, lastCommit] = [this.#lsnOf(log.group), this.#decisions?.lastCommit];
     const isUnfinished = this.unfinishedBatchOf(log.group) !== undefined;
-    yield* this.#apply(log, entries, (shard, lsn) => {
+    yield* this.#apply(log, entries, isUnfinished, (shard, lsn) => {
       if (lsn >= minLsn(endLsn, goalLsn) || this.#decisions?.lastCommit !== lastCommit) return false;
       if (lsn > startLsn && this.#hasReached(goal)) return false;
       if (isUnfinished && this.unfinishedBatchOf(log.group) === undefined) return false;
@@ -293,13 +293,25 @@ export class Mirror {
     const startLsn = this.#lsnOf(log.group);
     // A shard may be removed before the `finish` of its last handover is archived. `pin` checks the owners.
     if (!this.#waiting.delete(log)) this.#logs.delete(log.group);
-    else yield* this.#apply(log, log.peek(0, 0).entries, (_shard, lsn) => lsn === startLsn);
+    else yield* this.#apply(log, log.peek(0, 0).entries, true, (_shard, lsn) => lsn === startLsn);
   }
 
-  *#apply(log: MirrorLog, entries: readonly Entry[], includes: (shard: ReplayedGroup, lsn: Lsn) => boolean): StoreTask {
+  /** A shard that `runsAhead` of the others, for a batch, applies entries that a restore includes before their time. */
+  *#apply(
+    log: MirrorLog,
+    entries: readonly Entry[],
+    runsAhead: boolean,
+    includes: (shard: ReplayedGroup, lsn: Lsn) => boolean,
+  ): StoreTask {
     const { group } = log;
     const startLsn = this.#lsnOf(group);
-    yield* this.#replay.apply({ group, entries }, { includes });
+    const timed = (shard: ReplayedGroup, lsn: Lsn): boolean => {
+      if (!includes(shard, lsn)) return false;
+      const timeMs = log.timeOf(entryIndexOf(lsn));
+      this.#changes?.setTimes(runsAhead ? this.#timeMs : timeMs - 1, timeMs);
+      return true;
+    };
+    yield* this.#replay.apply({ group, entries }, { includes: timed });
     this.#hasApplied ||= this.#lsnOf(group) > startLsn;
     this.#roundBytes += log.dropThrough(entryIndexOf(this.#lsnOf(group)) - 1);
   }

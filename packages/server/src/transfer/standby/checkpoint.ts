@@ -47,15 +47,13 @@ export interface Counters {
 }
 
 const count = z.number().int().nonnegative();
-const POSITION = z.object({
+const HISTORY = z.object({ cluster: z.string(), recovery: count, skip: count });
+export const POSITION: z.ZodType<MirrorPosition> = z.object({
   timeline: count,
   segment: z.object({ number: z.number(), id: z.string() }),
   lsns: z.array(z.tuple([count, z.custom<Lsn>(isLsn)])),
   lastGroup: count,
-  cluster: z.object({
-    history: z.object({ cluster: z.string(), recovery: count, skip: count }),
-    directories: z.array(z.string()),
-  }),
+  cluster: z.object({ history: HISTORY, directories: z.array(z.string()) }),
   timeMs: z.number(),
   bases: z.array(z.string()),
   doubt: z.string().optional(),
@@ -74,7 +72,7 @@ export const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   idleChecks: count.optional(),
   drained: z.boolean().optional(),
   held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
-  history: POSITION.shape.cluster.shape.history.optional(),
+  history: HISTORY.optional(),
   counters: z.object({ processId: z.string(), keys: z.string(), changes: z.number(), pfcounts: count }).optional(),
   diverged: z.string().optional(),
   accepted: z.literal(true).optional(),

@@ -16,5 +16,6 @@
 export { LastingFailure } from "./changes/index.ts";
 export { type FollowEnd, followArchive } from "./follow.ts";
 export { openMirror } from "./mirror.ts";
-export type { ArchiveMirror } from "./mirror-types.ts";
+export { CannotContinue } from "./mirror-tail.ts";
+export type { ArchiveMirror, FedKey, MirrorPosition, MirrorRound, MirrorState, MirrorTime } from "./mirror-types.ts";
 export { promoteStandby } from "./promote.ts";

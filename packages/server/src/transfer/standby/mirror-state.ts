@@ -1,12 +1,12 @@
 /* Offers a mirror's views and rounds to code that works with promises. */
 
-import type { MirrorView, RoundChanges } from "../../core/archive/index.ts";
+import type { MirrorView, RoundChanges, RoundFeed } from "../../core/archive/index.ts";
 import { bytesEqual, DATABASES, SLOT_COUNT } from "../../core/base/index.ts";
 import { fillPageName, PAGE_NAME_BYTES } from "../../core/execution/state-machine/index.ts";
 import type { KeyedRow } from "../../core/storage/store/index.ts";
 import { PageLoader, type StoredKey } from "../data/index.ts";
 import { extrasOf, runTask } from "../scratch/index.ts";
-import type { ChangedKey, MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
+import type { ChangedKey, MirrorFeed, MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
 
 const ALL_SLOTS = { from: 0, to: SLOT_COUNT - 1 };
 const NO_PAGES: ReadonlySet<number> = new Set();
@@ -58,6 +58,27 @@ const differ = (one: readonly Uint8Array[], other: readonly Uint8Array[]): boole
 const sorted = (texts: readonly Uint8Array[]): Uint8Array[] =>
   texts.toSorted((one, other) => Buffer.compare(one, other));
 
+function feedOf(feed: RoundFeed): MirrorFeed {
+  return {
+    resets: feed.resets,
+    async *written(wants) {
+      for (const part of feed.written(wants)) {
+        yield (await runTask(part)).map(({ database, slot, key, row, writes }) => ({
+          database,
+          slot,
+          key,
+          row: row && storedKeyOf({ slot, key, row }),
+          writes,
+        }));
+      }
+    },
+    async *kept(database) {
+      for (const part of feed.kept(database))
+        yield (await runTask(part)).map((keyed) => ({ ...keyed, database, row: storedKeyOf(keyed) }));
+    },
+  };
+}
+
 export function roundOf(changes: RoundChanges, previous: MirrorState, position: MirrorPosition): MirrorRound {
   const after = stateOf(changes.after);
   // Scripts are ordered by their last use, and a use is not a change.
@@ -76,6 +97,7 @@ export function roundOf(changes: RoundChanges, previous: MirrorState, position: 
     cleared: changes.cleared,
     before: { ...previous, ...readersOf(changes.before) },
     after,
+    feed: feedOf(changes.feed),
     hasNewScripts,
     hasNewFunctions,
     hasNewIndexes,

@@ -11,11 +11,21 @@ import { LastingFailure } from "./changes/index.ts";
 const HEAD_EVERY_MS = 500;
 const LISTINGS_EVERY_MS = 5_000;
 
-export const cannotContinue = (cause: string): SherdError =>
-  new SherdError("SHERD_NOT_RESTORABLE", `The standby cannot continue, because ${cause}.`, {
-    advice: "The target keeps its data.",
-    lastResort: RELOAD_STANDBY,
-  });
+/** The archive does not lead on from a position. */
+export class CannotContinue extends SherdError {
+  /** A clause that follows "because". */
+  readonly reason: string;
+
+  constructor(reason: string) {
+    super("SHERD_NOT_RESTORABLE", `The standby cannot continue, because ${reason}.`, {
+      advice: "The target keeps its data.",
+      lastResort: RELOAD_STANDBY,
+    });
+    this.reason = reason;
+  }
+}
+
+export const cannotContinue = (reason: string): SherdError => new CannotContinue(reason);
 
 /** Reads the segments of a timeline that is still being written. Any call may be repeated after an error. */
 export class TimelineTail {

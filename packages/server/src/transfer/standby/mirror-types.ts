@@ -1,4 +1,4 @@
-import type { ClusterIdentity, MirrorPoint, RoundLimits } from "../../core/archive/index.ts";
+import type { ClusterIdentity, DatabaseReset, KeyWrites, MirrorPoint, RoundLimits } from "../../core/archive/index.ts";
 import type { Slot } from "../../core/base/index.ts";
 import type { IndexEntry, PageLoader, StoredKey } from "../data/index.ts";
 
@@ -54,6 +54,19 @@ export interface ChangedKey extends MirrorKey {
   readonly changedPages: ((valueId: number) => ReadonlySet<number>) | undefined;
 }
 
+export interface FedKey extends MirrorKey {
+  readonly row: StoredKey | undefined;
+  /** Undefined for a key that is only listed. */
+  readonly writes?: KeyWrites;
+}
+
+/** See `RoundFeed`. The parts have a bounded size. */
+export interface MirrorFeed {
+  readonly resets: readonly DatabaseReset[];
+  written(wants: (name: MirrorKey) => boolean): AsyncIterable<readonly FedKey[]>;
+  kept(database: number): AsyncIterable<readonly FedKey[]>;
+}
+
 /** The net changes between two positions. A target applies `swaps`, `cleared` and `keys`, in this order. */
 export interface MirrorRound {
   readonly position: MirrorPosition;
@@ -69,6 +82,7 @@ export interface MirrorRound {
   /** The previous state, with `swaps` and `cleared` applied. */
   readonly before: MirrorState;
   readonly after: MirrorState;
+  readonly feed: MirrorFeed;
   readonly hasNewScripts: boolean;
   readonly hasNewFunctions: boolean;
   readonly hasNewIndexes: boolean;

@@ -1,82 +1,31 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { writeRun } from "../../core/archive/index.ts";
-import { RecordedCluster } from "../../core/archive/testing/recorded-cluster.ts";
-import {
-  ByteWriter,
-  groupId,
-  hashSlotOf,
-  index,
-  LEVEL_NEWEST,
-  latin1,
-  SLOT_COUNT,
-  slot,
-} from "../../core/base/index.ts";
+import { groupId, hashSlotOf, index, LEVEL_NEWEST, latin1, SLOT_COUNT, slot } from "../../core/base/index.ts";
 import { slotOfKey } from "../../core/execution/commands/index.ts";
 import { EntryEncoder, FINISH, Opcode } from "../../core/execution/state-machine/index.ts";
 import { EntryKind } from "../../core/raft/index.ts";
 import { parse } from "../../core/replication/coordinator/testing/cluster.ts";
 import { idOf } from "../../core/storage/btree/index.ts";
 import { PinnedRowsReader } from "../../core/storage/store/pinned-rows-reader.ts";
-import { encodeFrame, encodeObject, SIGNATURE } from "../archive/frames.ts";
-import { newBaseId, Timeline } from "../archive/timeline.ts";
+import { Timeline } from "../archive/timeline.ts";
 import { type ChunkedValue, textOf } from "../data/index.ts";
-import { openObjectStore } from "../objects/index.ts";
 import { commandsOfChange, readValue } from "./changes/index.ts";
 import { CAPABLE_TARGET } from "./changes/testing/tracked-rows.ts";
 import { openMirror } from "./mirror.ts";
 import type { ChangedKey, MirrorPosition, MirrorRound } from "./mirror-types.ts";
+import { recordedArchive } from "./testing/recorded-archive.ts";
 
-/** Archives a cluster whose first segment has `a = 0`. Each call of `store` writes a further segment. */
 async function archived() {
-  const path = mkdtempSync(join(tmpdir(), "sherd-archive-"));
-  vi.stubEnv("TMPDIR", path);
-  const [cluster, objects] = [new RecordedCluster(), await openObjectStore(path)];
-  const [timeline, id] = [new Timeline(objects, 1), newBaseId(1)];
-  const put = async (name: string, value: object, ...more: Uint8Array[]) =>
-    objects.put(name, await encodeObject(value, ...more));
-  // The test cluster's map cannot be encoded.
-  vi.spyOn(Timeline.prototype, "mapOf").mockImplementation(() => cluster.map);
-  const now = performance.now.bind(performance);
-  let [number, skippedMs] = [0, 0];
-  vi.spyOn(performance, "now").mockImplementation(() => now() + skippedMs);
-  onTestFinished(() => {
-    vi.restoreAllMocks();
-    vi.unstubAllEnvs();
-    rmSync(path, { recursive: true });
-  });
-  const store = async (ids = [1, 2, 3, 4]) => {
-    const [runs, confirmedMs] = [new ByteWriter(), cluster.clock.nowMs];
-    for (const run of cluster.runs.splice(0)) writeRun(runs, run);
-    const positions = ids.map((group) => ({ group, timeMs: 0, confirmedMs }));
-    const state = { history: { cluster: "one" }, positions, lastGroup: 4, restorableToMs: confirmedMs };
-    number += 1;
-    await put(
-      timeline.segmentName(number),
-      { number, id: `${number}`, previousId: `${number - 1}`, state },
-      runs.view(),
-    );
-  };
-  const groups = [];
-  for (const { chunks, ...rows } of cluster.base) {
-    const frames = await Promise.all(chunks.map(encodeFrame));
-    await objects.put(timeline.rowsName(id, rows.group), Buffer.concat([SIGNATURE, ...frames]));
-    groups.push({ ...rows, bytes: Buffer.concat(chunks).length, checksum: crc32(Buffer.concat(chunks)) });
-  }
-  const fromMs = cluster.clock.nowMs;
-  await put(timeline.manifestName(id), { id, groups, fromMs, firstSegment: 1, previousId: "0", lastSegment: 1 });
-  cluster.direct(`set a 0 pxat ${fromMs + 1}`);
-  await store();
+  const archive = await recordedArchive();
+  const { objects } = archive;
   const open = async (at?: MirrorPosition) => {
     const mirror = await openMirror(objects, { at, isInterrupted: () => false });
     onTestFinished(() => mirror.close());
     return mirror;
   };
-  const wait = () => void (skippedMs += 5_000);
-  return { cluster, objects, timeline, baseId: id, put, store, open, wait, mirror: await open() };
+  return { ...archive, open, mirror: await open() };
 }
 
 async function changesOf(round: MirrorRound | undefined): Promise<string> {

@@ -66,12 +66,12 @@ function* batchesOf(leaves: readonly Uint8Array[]): Generator<EntryBatch> {
 export class ValueWalk {
   readonly head: Uint8Array;
   readonly #slot: Slot;
-  readonly #loader: PageLoader;
+  readonly #loader: Pick<PageLoader, "load">;
   readonly #largeValues: Semaphore;
   #bytes = 0;
   #isLarge = false;
 
-  constructor(slot: Slot, head: Uint8Array, loader: PageLoader, largeValues: Semaphore) {
+  constructor(slot: Slot, head: Uint8Array, loader: Pick<PageLoader, "load">, largeValues: Semaphore) {
     this.head = head;
     this.#slot = slot;
     this.#loader = loader;

@@ -47,9 +47,10 @@ export class LineBuffer {
     if (text !== "") this.#out.bytes(Buffer.from(text));
   }
 
-  /** A key with its whole value. */
-  addRecord({ key, value, expiresAtMs }: DataRecord): void {
-    this.#ascii('{"key":');
+  /** A key with its whole value. `opening` is ASCII, and may have further fields, each with its comma. */
+  addRecord({ key, value, expiresAtMs }: DataRecord, opening = "{"): void {
+    this.#ascii(opening);
+    this.#ascii('"key":');
     this.#bytes(key);
     if (value instanceof ChunkedValue) {
       this.#ascii(',"type":"');
