@@ -34,14 +34,15 @@ class Shop {
   /** The first worker does not finish a mail before this resolves. */
   gate: Promise<void> | undefined;
   readonly #node: Awaited<ReturnType<typeof dial>>;
-  #isOpen = true;
+  readonly #closing = new AbortController();
   #customers: Promise<void> | undefined;
 
   constructor({ firstNode: { host, respPort } }: TestCluster, node: Awaited<ReturnType<typeof dial>>) {
     this.#node = node;
     this.connection = { host, port: respPort };
     this.queue = new Queue("mails", { connection: this.connection });
-    onTestFinished(() => this.close().finally(() => this.queue.close()));
+    onTestFinished(() => this.queue.close());
+    onTestFinished(() => this.close());
     this.startWorker("mails", (job) => this.sendMail(job).then(() => this.gate), { connection: this.connection });
   }
 
@@ -75,7 +76,7 @@ class Shop {
   /** Customers use the carts from 500 on. */
   open(): void {
     this.#customers = (async () => {
-      for (let at = 0; this.#isOpen; at += 1) {
+      for (let at = 0; !this.#closing.signal.aborted; at += 1) {
         await Promise.all([
           this.order(`live-${at}`),
           this.addMail(`live-${at}`),
@@ -87,7 +88,7 @@ class Shop {
   }
 
   async close(): Promise<void> {
-    this.#isOpen = false;
+    this.#closing.abort();
     await this.#customers;
   }
 

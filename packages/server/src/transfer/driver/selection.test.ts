@@ -85,7 +85,7 @@ test("a key must pass every criterion, and only the listed keys that do can be l
 });
 
 test("a set of patterns matches what one of them matches", () => {
-  const text = (letters: string) => fc.string({ unit: fc.constantFrom(...letters), maxLength: 4 });
+  const text = (letters: string) => fc.string({ unit: fc.constantFrom(...letters.split("")), maxLength: 4 });
   fc.assert(
     fc.property(fc.array(text("aab*?[]\\")), text("ab*\\"), (patterns, name) => {
       expect(new PatternSet(patterns).matches(name)).toBe(patterns.some((one) => new Glob(one).matches(name)));
