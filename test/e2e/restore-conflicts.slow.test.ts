@@ -90,7 +90,7 @@ test.runIf(process.platform === "linux").each([
   await ask(node, "DEL cart:1");
   const command = `exec "${process.execPath}" "${SHERD_CLI}" restore "${file}" ${port} --replace`;
   const child = spawn("script", ["--quiet", "--return", "--command", command, "/dev/null"], {
-    env: { PATH: process.env.PATH },
+    env: { PATH: process.env["PATH"] },
   });
   onTestFinished(() => void child.kill("SIGKILL"));
   let output = "";

@@ -20,7 +20,7 @@ const blocksUnder = (heading: string): string[] =>
   blocksOf("guide/undo.md").flatMap((block) => (block.heading === heading ? [block.text] : []));
 
 const lacking = ["jq", "redis-cli"].filter((program) => spawnSync(program, ["--version"]).status !== 0);
-const isSkipped = lacking.length > 0 && process.env.SHERD_REQUIRE_REDIS !== "1";
+const isSkipped = lacking.length > 0 && process.env["SHERD_REQUIRE_REDIS"] !== "1";
 
 /** A shop that keeps taking orders and sending mails, and records all that it was told has succeeded. */
 class Shop {
@@ -138,7 +138,7 @@ async function setUp() {
   /** Types commands of the page into a shell, and returns their output. */
   const type = async (commands: string | undefined, code = 0): Promise<string> => {
     const script = [...words].reduce((text, [word, ours]) => text.replaceAll(word, ours), `${commands}`);
-    const env = ["-i", `PATH=${process.env.PATH}`, `SHERD_URL=${host}:${respPort}`];
+    const env = ["-i", `PATH=${process.env["PATH"]}`, `SHERD_URL=${host}:${respPort}`];
     const result = await run("env", [...env, "bash", "-c", prelude + script], { cwd });
     expect(result.code, result.output).toBe(code);
     expect(result.output).not.toMatch(/^ERR/m);
