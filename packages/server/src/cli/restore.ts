@@ -4,6 +4,7 @@ import { addPromoteOptions, checkPromoteOptions, type PromoteOptions } from "./b
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
 import type { StandbyOptions } from "./backup/standby.ts";
+import { addUndoOptions, checkUndoOptions, type UndoOptions } from "./backup/undo-options.ts";
 import { addExistingOptions } from "./copying/existing.ts";
 import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
@@ -73,6 +74,7 @@ export function register(program: Command): void {
       ]),
     );
   addPromoteOptions(command);
+  addUndoOptions(command);
   addExistingOptions(addConnectionOptions(command, "resp"), "keep existing keys, and exit with 1 if one differs");
   command.option("--yes", "with --replace on a terminal: do not ask before it overwrites other values");
   addTransferOptions(command).action(run);
@@ -80,13 +82,16 @@ export function register(program: Command): void {
 
 function run(
   source: string,
-  options: RestoreOptions & StandbyOptions & PromoteOptions & { readonly list?: true },
+  options: RestoreOptions & StandbyOptions & PromoteOptions & UndoOptions & { readonly list?: true },
   command: Command,
 ): Promise<void> {
   checkPromoteOptions(command);
+  checkUndoOptions(command);
   for (const location of [source, options.output ?? ""]) refuseOtherUrl(command, location);
   if (options.intoDatabase !== undefined && options.database === undefined)
     command.error("error: option '--into-database' needs option '--database'");
+  if (options.undo !== undefined)
+    return runSubcommand(async () => (await import("./backup/undo.ts")).undo(source, options));
   if (options.promote === true)
     return runSubcommand(async () => (await import("./backup/promote.ts")).promote(source, options));
   if (options.follow === true)

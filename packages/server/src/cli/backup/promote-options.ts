@@ -67,6 +67,6 @@ export function checkPromoteOptions(command: Command): void {
     fail("--promote needs --source URL, or --without-source if the source is lost");
   if (promote !== true && (source ?? withoutSource ?? withoutArchive) !== undefined)
     fail("--source, --without-source and --without-archive need --promote");
-  if (source === undefined && Object.keys(others).some((name) => name.startsWith("from")))
+  if (source === undefined && Object.keys(others).some((name) => /^from[A-Z]/.test(name)))
     fail("the options that begin with --from- need --source");
 }

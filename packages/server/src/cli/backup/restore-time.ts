@@ -25,6 +25,13 @@ export function parseTime(text: string, nowMs: number): number {
   );
 }
 
+/** Parses a time that must mean the same when the command is repeated. */
+export function parseFixedTime(text: string, nowMs: number): number {
+  const timeMs = relativeTime(text.trim().toLowerCase(), nowMs);
+  if (timeMs === undefined) return parseTime(text, nowMs);
+  throw new InvalidArgumentError(`That would be another time when the command is repeated. Write ${timeText(timeMs)}.`);
+}
+
 function relativeTime(text: string, nowMs: number): number | undefined {
   const [, count, unit] = RELATIVE.exec(text) ?? [];
   if (unit === undefined) return undefined;

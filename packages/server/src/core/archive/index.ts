@@ -4,14 +4,21 @@ export { CHECKPOINT_PREFIX, STANDBY_CHECKPOINT_KEY } from "./checkpoint-keys.ts"
 export { Cut } from "./cut.ts";
 export { type Doubt, doubtsAbout, hasOutlivedSource, isCurable, isSuspect, originOf } from "./doubts.ts";
 export { MarkerFinder } from "./markers.ts";
-export { endLsnOf, Mirror, type MirrorGoal, type MirrorPoint, type RoundLimits } from "./mirror.ts";
+export {
+  endLsnOf,
+  Mirror,
+  type MirroredSegment,
+  type MirrorGoal,
+  type MirrorPoint,
+  type RoundLimits,
+} from "./mirror.ts";
 export { type DatabaseReset, type KeyWrites, MirrorChanges, type WriteTimes } from "./mirror-changes.ts";
 export { RoundFeed } from "./mirror-feed.ts";
 export { RoundChanges } from "./mirror-round.ts";
 export { MirrorView } from "./mirror-view.ts";
 export { hasCommands } from "./operation-reader.ts";
 export { Rehearsal, type RehearsalResult } from "./rehearsal.ts";
-export { Replay } from "./replay.ts";
+export { Replay, type ReplayObserver } from "./replay.ts";
 export { ReplayedGroup } from "./replayed-group.ts";
 export {
   type ClusterIdentity,

@@ -55,7 +55,7 @@ export type MirrorGoal =
   | { readonly toMs: number; readonly limits?: RoundLimits }
   | { readonly point: MirrorPoint };
 
-interface MirroredSegment {
+export interface MirroredSegment {
   readonly number: number;
   readonly state: RoundsState;
   readonly map: ClusterMap;
@@ -103,6 +103,11 @@ export class Mirror {
   get point(): MirrorPoint {
     const lsns = Array.from(this.#logs.keys(), (group) => [group, this.#lsnOf(group)] as const);
     return { lsns, lastGroup: this.#newest.lastGroup, timeMs: this.#timeMs };
+  }
+
+  /** `advance` never asks for an earlier segment than this one. */
+  get oldestSegment(): number {
+    return Math.min(this.#unreadSegment, ...Array.from(this.#logs.values(), ({ nextSegment }) => nextSegment));
   }
 
   /** Whether a command has been applied since the last round. */

@@ -1,4 +1,4 @@
-import { firstLevelOf, type GroupId, replicaId, SLOT_COUNT } from "../base/index.ts";
+import { firstLevelOf, type GroupId, type Lsn, replicaId, SLOT_COUNT } from "../base/index.ts";
 import { type CommandGate, joiningSystemRows, newShardRows } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP } from "../raft/index.ts";
 import { isSkipped, shardInfoOf } from "../replication/cluster/index.ts";
@@ -15,6 +15,15 @@ export interface GroupLoader {
   end(): StoreTask;
 }
 
+/** Looks at the groups of a replay between their commands. */
+export interface ReplayObserver {
+  /** Is called for each group that is opened from now on. */
+  opened(group: ReplayedGroup): void;
+  /** Whether `pause` must run before the group's next command. It must be false afterwards. */
+  pausesAt(group: ReplayedGroup, lsn: Lsn): boolean;
+  pause(group: ReplayedGroup): StoreTask;
+}
+
 /**
  * Rebuilds a cluster's groups in an empty store. The caller loads the base, lets a `Cut` scan the runs, applies the same
  * runs, and calls `finish`. Only one task may run at a time.
@@ -23,6 +32,8 @@ export class Replay {
   readonly groups: Map<GroupId, ReplayedGroup> = new Map();
   /** A replay without an end replaces the map as the log goes on. */
   deps: ReplayDependencies;
+  /** After a pause is due, `apply` returns early, and the caller must offer the entries again, as a mirror does. */
+  observer: ReplayObserver | undefined;
 
   constructor(deps: ReplayDependencies) {
     this.deps = deps;
@@ -51,6 +62,7 @@ export class Replay {
   #open(keyspace: Keyspace): ReplayedGroup {
     const opened = new ReplayedGroup(this.deps, keyspace);
     this.groups.set(keyspace.group, opened);
+    this.observer?.opened(opened);
     return opened;
   }
 
@@ -79,11 +91,12 @@ export class Replay {
     if (replayed === undefined) return;
     const { applied } = replayed.machine;
     if (!cut.includes(replayed, applied.lsn)) return;
+    if (this.observer?.pausesAt(replayed, applied.lsn) === true) yield* this.observer.pause(replayed);
     const missing = entries.filter(({ index }) => index > applied.index);
     if (missing.some(({ index }, at) => index !== applied.index + 1 + at))
       throw cannotReplay(`the log of shard ${group} has a gap after entry ${applied.index}`);
     const gate: CommandGate = (lsn) => {
-      if (!cut.includes(replayed, lsn)) return "stop";
+      if (!cut.includes(replayed, lsn) || this.observer?.pausesAt(replayed, lsn) === true) return "stop";
       return isSkipped(map, group, lsn) ? "skip" : "run";
     };
     try {

@@ -140,6 +140,11 @@ export class ShardStateMachine implements StateMachine {
     return this.#state.participant.applied;
   }
 
+  /** Tells an observer of rows which command is running, and the timestamp of its entry. */
+  get running(): { readonly opcode: number; readonly timeMs: number } {
+    return { opcode: this.#decoder.command.opcode, timeMs: this.#decoder.logTimeMs };
+  }
+
   get lastMessage(): number {
     return this.#features.messages.last;
   }

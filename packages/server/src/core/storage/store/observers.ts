@@ -9,6 +9,8 @@ export interface RowObserver {
   cleared(database: number | undefined): void;
   /** The keyspace's owner calls this after a SWAPDB, with the clients' numbers. */
   swapped?(one: number, other: number): void;
+  /** The keyspace's owner calls this if one transaction or script has created an absent key and deleted it again. */
+  temporary?(slot: Slot, key: Uint8Array): void;
 }
 
 /** Learns which keys of a keyspace are about to change. A change of a value's pages always changes its head row too. */

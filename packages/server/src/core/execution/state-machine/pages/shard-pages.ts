@@ -51,6 +51,7 @@ interface ValueCounters {
 /** What commands use of a keyspace. The coordinator implements it over the rows of all shards. */
 export type CommandKeyspace = Pick<
   Keyspace,
+  | "observer"
   | "get"
   | "metadata"
   | "kindOf"

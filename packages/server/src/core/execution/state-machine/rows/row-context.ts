@@ -266,6 +266,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   /** Tells WATCH and client-side caching of a key that was created and deleted without ever being stored. */
   protected reportTemporaryKey(slot: Slot, key: Uint8Array): void {
     this.history?.stored(slot, key);
+    this.keyspace.observer?.temporary?.(slot, key);
     this.notifier.observer?.changed(key, this.notifier.writer);
   }
 
