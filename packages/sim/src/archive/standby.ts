@@ -98,7 +98,7 @@ export class Standby {
       if (!isFull) this.#compare(this.#target, round.after, EQUALS_MIRROR);
       this.#consume(round, Number.POSITIVE_INFINITY);
       // Until the mirror has passed a lost round, the consumer may have some of its changes.
-      if (!isFull) this.#compare(this.#consumer, round.after, FEED_CONVERGES);
+      if (!isFull) this.#consumer.mustEqual(this.#target, FEED_CONVERGES, this.#name);
     }
   }
 
