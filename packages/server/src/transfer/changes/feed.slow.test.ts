@@ -93,7 +93,11 @@ async function exported({ map, base, clock }: RecordedCluster, runs: readonly Lo
       keys.set(`${record.database} ${JSON.stringify(line.key)}`, line);
     }
   };
-  await source.read({ take, leaveOut: ({ reason }) => expect.fail(reason) }).finally(() => source.close());
+  try {
+    await source.read({ take, leaveOut: ({ reason }) => expect.fail(reason) });
+  } finally {
+    await source.close();
+  }
   return keys;
 }
 
@@ -137,7 +141,7 @@ function randomWrites(cluster: RecordedCluster, draw: Draw): () => void {
     },
   ];
   for (const { fill } of loads) fill();
-  return () => void pick(draw(15) === 0 ? rare : common)();
+  return () => pick(draw(15) === 0 ? rare : common)();
 }
 
 test.for(seedsFrom(1n, 2).map(Number))("after any kills, the lines give the cluster's data (seed %i)", async (seed) => {
