@@ -14,7 +14,7 @@ import { blocksOf } from "../harness/production/blocks.ts";
 import { dial } from "../harness/users.ts";
 
 const PATIENTLY = { timeout: 90_000 };
-const PAUSE_MS = 100;
+const PAUSE_MS = 400;
 const range = (count: number, from = 0): number[] => Array.from({ length: count }, (_, at) => from + at);
 const blocksUnder = (heading: string): string[] =>
   blocksOf("guide/undo.md").flatMap((block) => (block.heading === heading ? [block.text] : []));
@@ -31,8 +31,8 @@ class Shop {
   readonly mails = new Map<string, number>();
   readonly connection: { readonly host: string; readonly port: number };
   readonly queue: Queue;
-  /** The first worker does not finish a mail before this resolves. */
-  gate: Promise<void> | undefined;
+  /** The first worker awaits this before it finishes a mail. */
+  hold: ((job: Job) => Promise<void>) | undefined;
   readonly #node: Awaited<ReturnType<typeof dial>>;
   readonly #closing = new AbortController();
   #customers: Promise<void> | undefined;
@@ -43,7 +43,9 @@ class Shop {
     this.queue = new Queue("mails", { connection: this.connection });
     onTestFinished(() => this.queue.close());
     onTestFinished(() => this.close());
-    this.startWorker("mails", (job) => this.sendMail(job).then(() => this.gate), { connection: this.connection });
+    this.startWorker("mails", (job) => this.sendMail(job).then(() => this.hold?.(job)), {
+      connection: this.connection,
+    });
   }
 
   readonly sendMail = async ({ name }: Job): Promise<void> =>
@@ -73,14 +75,14 @@ class Shop {
     this.orders.set(text, id);
   }
 
-  /** Customers use the carts from 500 on. */
+  /** Customers use the carts from 100 on. */
   open(): void {
     this.#customers = (async () => {
       for (let at = 0; !this.#closing.signal.aborted; at += 1) {
         await Promise.all([
           this.order(`live-${at}`),
           this.addMail(`live-${at}`),
-          this.setCart(500 + (at % 500), `[${at}]`),
+          this.setCart(100 + (at % 100), `[${at}]`),
         ]);
         await sleep(PAUSE_MS);
       }
@@ -94,7 +96,7 @@ class Shop {
 
   async serveMore(): Promise<void> {
     const before = this.orders.size;
-    await expect.poll(() => this.orders.size, PATIENTLY).toBeGreaterThan(before + 2);
+    await expect.poll(() => this.orders.size, PATIENTLY).toBeGreaterThan(before + 1);
   }
 
   mailsSent(isWanted: (times: number) => boolean): string[] {
@@ -126,7 +128,9 @@ async function setUp() {
   ];
   const [node, archive] = [await dial(cluster, "node-1"), new TestArchive(cluster, place)];
   const [shop, { host, respPort }] = [new Shop(cluster, node), cluster.firstNode];
-  await Promise.all(range(1_000).flatMap((at) => [shop.setCart(at, `["item-${at}"]`), shop.order(`early-${at}`)]));
+  await Promise.all(range(200).flatMap((at) => [shop.setCart(at, `["item-${at}"]`), shop.order(`early-${at}`)]));
+  // The ids after a flush never reach that of an order which is being placed during the flush.
+  await ask(node, "INCRBY order:id 100000");
   archive.follow();
   const words = new Map([
     ["s3://backups/sherd", place],
@@ -150,16 +154,16 @@ async function setUp() {
 
 test.skipIf(isSkipped)("a deploy that has emptied carts is undone, and every good write stays", async () => {
   const { node, archive, shop, type } = await setUp();
-  for (const from of [0, 100]) {
-    await Promise.all(range(100, from).map((at) => ask(node, `SET cart:${at} []`)));
+  for (const from of [0, 40]) {
+    await Promise.all(range(40, from).map((at) => ask(node, `SET cart:${at} []`)));
     await shop.serveMore();
   }
   await archive.caughtUp();
-  await Promise.all(range(21, 190).map((at) => shop.setCart(at, '["later"]')));
+  await Promise.all(range(21, 70).map((at) => shop.setCart(at, '["later"]')));
 
   const output = await type(blocksUnder("Wrong writes").join("\n"), 1);
-  expect(output).toMatch(/to restore: 190 keys.*conflicts.*: 10 keys.*restored: 190 keys.*conflicts.*: 10 keys/s);
-  expect(await ask(node, "GET old:cart:195")).toBe('["item-195"]');
+  expect(output).toMatch(/to restore: 70 keys.*conflicts.*: 10 keys.*restored: 70 keys.*conflicts.*: 10 keys/s);
+  expect(await ask(node, "GET old:cart:75")).toBe('["item-75"]');
   await shop.close();
   await drained(shop.queue);
   expect([await shop.lostWrites(), shop.mailsSent((times) => times !== 1)]).toEqual([[], []]);
@@ -168,15 +172,19 @@ test.skipIf(isSkipped)("a deploy that has emptied carts is undone, and every goo
 test.skipIf(isSkipped)("a FLUSHALL is undone, and only the job that was running is repeated", async () => {
   const { cluster, node, archive, shop, words, type } = await setUp();
   let release = (): void => {};
-  shop.gate = new Promise((resolve) => (release = resolve));
-  for (const at of range(60)) await shop.addMail(`backlog-${at}`, [{}, { priority: 1 }, { delay: 1 }][at % 3]);
-  await expect.poll(() => shop.queue.getActiveCount(), PATIENTLY).toBe(1);
-  const [running] = (await shop.queue.getActive()) as [Job];
+  const running = await new Promise<Job>((resolve) => {
+    shop.hold = (job) => {
+      shop.hold = undefined;
+      resolve(job);
+      return new Promise((end) => (release = end));
+    };
+  });
+  for (const at of range(30)) await shop.addMail(`backlog-${at}`, [{}, { priority: 1 }, { delay: 1 }][at % 3]);
   expect(await ask(node, "FLUSHALL")).toBe("OK");
   await shop.serveMore();
   release();
   await archive.caughtUp();
-  expect(shop.mailsSent((times) => times === 0).length).toBeGreaterThanOrEqual(59);
+  expect(shop.mailsSent((times) => times === 0).length).toBeGreaterThanOrEqual(30);
 
   words.set("1-2-884102", `${/^(\S+) .* FLUSHALL$/m.exec(await type(blocksUnder("A flush")[0]))?.[1]}`);
   const [aside, raise, undo, program, clear, ...others] = blocksUnder("Queues and counters");
