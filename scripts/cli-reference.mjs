@@ -39,7 +39,7 @@ const EXIT_CODES = [
   ["2", "There is no result: the usage was wrong, no node replied, or the operation [failed](errors.md)."],
   [
     "3",
-    "For [`sherd node`](operations.md#exit-codes), `sherd proxy` and a standby's replayer: a restart would not help.",
+    "For [`sherd node`](operations.md#exit-codes), `sherd proxy`, `sherd changes` and a standby's replayer: a restart would not help.",
   ],
 ];
 

@@ -1,14 +1,19 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
 import { SHERD_CLI, SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
 import { followedCluster, PATIENT } from "../harness/followed.ts";
 import { outputOf } from "../harness/standby.ts";
+
+/** The types are those of Node 20, which has no SQLite. */
+const { DatabaseSync } = createRequire(import.meta.url)("node:sqlite") as {
+  DatabaseSync: new (file: string, options: object) => { prepare(sql: string): { all(): object[] }; close(): void };
+};
 
 const EXAMPLE = fileURLToPath(new URL("../../examples/changes/main.mjs", import.meta.url));
 

@@ -43,6 +43,7 @@ test("every command with connection options has --url", () => {
 
 const WITHOUT_JSON = {
   acl: "It only holds subcommands.",
+  changes: "It always prints JSON lines.",
   cluster: "It only holds subcommands.",
   completion: "It prints a shell script.",
   init: "Its result is the folders that it writes.",
