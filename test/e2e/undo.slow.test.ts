@@ -146,7 +146,7 @@ test("a flush is undone with large values and indexes, and later writes of every
 
 test("expiry is no write, and later flushes and swaps are", async () => {
   const { node, run, during, place, flushes, cli } = await archived();
-  const soonMs = (await boundary(node)) + 3_000;
+  const soonMs = (await boundary(node)) + 5_000;
   await run(
     "SET shortened 1",
     "HSET hash a 1 b 1",
@@ -154,8 +154,15 @@ test("expiry is no write, and later flushes and swaps are", async () => {
   );
   await run(...[1, 2, 3, 4].flatMap((database) => [`SELECT ${database}`, `SET k${database} old`]), "SELECT 0");
   const window = await during(
-    ...[`PEXPIREAT shortened ${soonMs}`, `HPEXPIREAT hash ${soonMs} FIELDS 1 a`, "DEL gone", "PERSIST persisted"],
-    ...["SELECT 1", "DEL k1", "SELECT 2", "DEL k2", "SWAPDB 3 4"],
+    `PEXPIREAT shortened ${soonMs}`,
+    `HPEXPIREAT hash ${soonMs} FIELDS 1 a`,
+    "DEL gone",
+    "PERSIST persisted",
+    "SELECT 1",
+    "DEL k1",
+    "SELECT 2",
+    "DEL k2",
+    "SWAPDB 3 4",
   );
   await run("SELECT 1", "FLUSHDB", "SWAPDB 2 9", "SELECT 3", "SET new 1", "SELECT 0");
   // Active expiry has then logged its deletions.
@@ -192,7 +199,12 @@ test("a flush on the cluster port is undone in all shards by any of its ids", as
 
 test("a write at any step of a transaction stays, and a lost reply repeats nothing", async () => {
   const { node, run, during, place } = await archived();
-  const WRITES = { set: ["SET $ new"], recreate: ["SET $ new", "DEL $"], flush: ["FLUSHDB"] };
+  const WRITES = {
+    set: ["SET $ new"],
+    recreate: ["SET $ new", "DEL $"],
+    temporary: ["MULTI", "SET $ new", "DEL $", "EXEC"],
+    flush: ["FLUSHDB"],
+  };
   const steps = ["WATCH", "EXEC"];
   for (const [name, lines] of Object.entries(WRITES)) {
     const keys = steps.map((step) => `${name}:${step}`);
@@ -243,7 +255,7 @@ test("a write at any step of a transaction stays, and a lost reply repeats nothi
 
 test("a killed undo is repeated, and does not fill a queue again that workers have drained", async () => {
   const { node, run, during, place, cli, archiver } = await archived();
-  const keys = range(20_000).map((at) => `queue:${at}`);
+  const keys = range(20_000).map((at) => `queue:{${Math.floor(at / 1_000)}}:${at}`);
   const each = async (line: (key: string) => string): Promise<unknown[]> => {
     const replies = [];
     for (let at = 0; at < keys.length; at += 1_000)

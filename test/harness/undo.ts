@@ -27,7 +27,7 @@ export interface Undone {
 }
 
 export function namesIn({ named, file }: Pick<KeyList, "named" | "file">): string[] {
-  if (file === undefined) return named.map(({ database, key }) => `${database} ${Buffer.from(key)}`).sort();
+  if (file === undefined) return named.map(({ database, key }) => `${database} ${Buffer.from(key).toString()}`).sort();
   const lines = readFileSync(file, "utf8").trimEnd().split("\n");
   rmSync(file);
   return lines.map((line) => Object.values(JSON.parse(line) as object).join(" ")).sort();

@@ -10,6 +10,7 @@ const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: strin
   large: ["./large/main.js", "rates, memory and restarts with far more data than memory"],
   import: ["./import/main.js", "time of importing, exporting and copying many small keys"],
   archive: ["./archive/main.js", "lag and cost of continuous backup"],
+  undo: ["./archive/undo.js", "time and memory of an undo, beside a restore into a file"],
   changes: ["./changes/main.js", "how fast `sherd changes --follow` catches up, beside a standby"],
   standby: ["./standby/main.js", "lag and highest rate of a standby, and the pause of a planned switch"],
   operate: [

@@ -1,24 +1,26 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpuSecondsOf, freePorts } from "@sherd/testkit";
+import { cpuSecondsOf, freePorts, memoryMib } from "@sherd/testkit";
 
 const SAMPLE_MS = 20;
 
 interface Cost {
   readonly seconds: number;
   readonly cpuSeconds: number;
+  readonly peakMib: number;
 }
 
 const costOf = (pid: number, startedMs: number): Cost => ({
   seconds: (performance.now() - startedMs) / 1_000,
   cpuSeconds: cpuSecondsOf([pid]),
+  peakMib: memoryMib(pid, "VmHWM"),
 });
 
 /** Runs a program to its end. Its CPU time is that of the last sample, at most SAMPLE_MS earlier. */
 export async function measureProgram(program: string, args: readonly string[]): Promise<Cost> {
   const startedMs = performance.now();
   const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"] });
-  let [cost, errors]: [Cost, string] = [{ seconds: 0, cpuSeconds: 0 }, ""];
+  let [cost, errors]: [Cost, string] = [{ seconds: 0, cpuSeconds: 0, peakMib: 0 }, ""];
   child.stderr.on("data", (bytes: Buffer) => (errors += bytes.toString()));
   const sampler = setInterval(() => {
     try {

@@ -28,6 +28,7 @@ const REPORT_NAMES = [
   "search",
   "standby",
   "changes",
+  "undo",
   "sweep",
   "text",
   "vectors",
