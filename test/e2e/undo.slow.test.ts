@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, RespError } from "@sherd/client";
-import { SherdProcess } from "@sherd/testkit";
+import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { Catalog } from "../../packages/server/src/transfer/archive/index.ts";
 import { openObjectStore } from "../../packages/server/src/transfer/objects/index.ts";
@@ -10,6 +10,7 @@ import { ask } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { writeEveryType } from "../harness/every-type.ts";
 import { clusterForFile } from "../harness/file-cluster.ts";
+import { startTestProxy } from "../harness/proxy.ts";
 import { boundary, type Interceptor, stateAt, undoHere } from "../harness/undo.ts";
 import { dial } from "../harness/users.ts";
 
@@ -330,4 +331,36 @@ test("no acknowledged write is lost while writers compete with an undo and a lea
   const values = (await run(`MGET ${keys.join(" ")}`))[0] as (string | null)[];
   const wrong = keys.filter((key, at) => values[at] !== (model.has(key) ? model.get(key) : "old"));
   expect(wrong.filter((key) => !raced.includes(`0 ${key}`))).toEqual([]);
+});
+
+test("moves of slots are no writes, and an undo also works with a proxy as its only route", async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2, preset: "redis" });
+  const { run, during, place, state } = await archived(cluster);
+  const keys = range(300).map((at) => `k${at}`);
+  await run(`MSET ${keys.map((key) => `${key} old`).join(" ")}`, ...TYPES["stream"]!("stream", 1));
+  const before = await state();
+  const window = await during(`MSET ${keys.map((key) => `${key} bad`).join(" ")}`, "DEL stream");
+  const resharded = await sherd("cluster", "reshard", "--shards", "3", "--wait", "--port", `${place.port}`);
+  expect(resharded).toMatchObject({ code: 0 });
+  await run(
+    `MSET ${keys
+      .slice(0, 30)
+      .map((key) => `${key} bad`)
+      .join(" ")}`,
+  );
+  const { port } = await startTestProxy(cluster);
+  const { conflicts } = await undoHere({ ...place, port, isOnlyRoute: true }, window);
+  expect(conflicts).toEqual(
+    keys
+      .slice(0, 30)
+      .map((key) => `0 ${key}`)
+      .sort(),
+  );
+  await run(
+    `MSET ${keys
+      .slice(0, 30)
+      .map((key) => `${key} old`)
+      .join(" ")}`,
+  );
+  expect(await state()).toEqual(before);
 });

@@ -35,11 +35,11 @@ export function namesIn({ named, file }: Pick<KeyList, "named" | "file">): strin
 
 /** Runs an undo in this process, so that a test can act between two of its commands. */
 export async function undoHere(
-  { port, directory }: { readonly port: number; readonly directory: string },
+  { directory, ...server }: { readonly port: number; readonly directory: string; readonly isOnlyRoute?: true },
   target: UndoTarget,
   { intercept, ...options }: Partial<UndoJob> & { readonly intercept?: Interceptor } = {},
 ): Promise<Undone> {
-  const address = { host: "127.0.0.1", port };
+  const address = { host: "127.0.0.1", ...server };
   const cluster = await openArchivedCluster(address, { destination: directory, users: false });
   const monitor = { notify() {}, warn() {}, startProgress: () => ({ update() {}, stop() {} }) };
   const job = { ...RETRY, cluster, target, monitor, selection: {}, isDryRun: false, prefix: undefined };
