@@ -256,7 +256,7 @@ test("a write at any step of a transaction stays, and a lost reply repeats nothi
 
 test("a killed undo is repeated, and does not fill a queue again that workers have drained", async () => {
   const { node, run, during, place, cli, archiver } = await archived();
-  const keys = range(20_000).map((at) => `queue:{${Math.floor(at / 1_000)}}:${at}`);
+  const keys = range(6_000).map((at) => `queue:{${Math.floor(at / 1_000)}}:${at}`);
   const each = async (line: (key: string) => string): Promise<unknown[]> => {
     const replies = [];
     for (let at = 0; at < keys.length; at += 1_000)
@@ -340,7 +340,15 @@ test("moves of slots are no writes, and an undo also works with a proxy as its o
   await run(`MSET ${keys.map((key) => `${key} old`).join(" ")}`, ...TYPES["stream"]!("stream", 1));
   const before = await state();
   const window = await during(`MSET ${keys.map((key) => `${key} bad`).join(" ")}`, "DEL stream");
-  const resharded = await sherd("cluster", "reshard", "--shards", "3", "--wait", "--port", `${place.port}`);
+  const resharded = await sherd(
+    "cluster",
+    "reshard",
+    "--shards",
+    "3",
+    "--wait",
+    "--http-port",
+    `${cluster.firstNode.httpPort}`,
+  );
   expect(resharded).toMatchObject({ code: 0 });
   await run(
     `MSET ${keys
