@@ -26,7 +26,7 @@ export interface Undone {
   readonly leftOut: string[];
 }
 
-export function namesIn({ named, file }: Pick<KeyList, "named" | "file">): string[] {
+function namesIn({ named, file }: Pick<KeyList, "named" | "file">): string[] {
   if (file === undefined) return named.map(({ database, key }) => `${database} ${Buffer.from(key).toString()}`).sort();
   const lines = readFileSync(file, "utf8").trimEnd().split("\n");
   rmSync(file);
