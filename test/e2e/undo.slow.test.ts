@@ -1,3 +1,5 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, RespError } from "@sherd/client";
 import { SherdProcess, sherd } from "@sherd/testkit";
@@ -183,6 +185,18 @@ test("expiry is no write, and later flushes and swaps are", async () => {
   ]);
   const [swap] = (await flushes(3)) as [string];
   expect(await cli(swap)).toEqual(result(2, "is a SWAPDB of the databases 3 and 4"));
+});
+
+test("an undo fails and says so if the window lacks a listed key, or all keys", async () => {
+  const { run, during, cli } = await archived();
+  await run("MSET a old later old");
+  const window = windowArgs(await during("SET a bad"));
+  await run("SET later new");
+  const list = join(newDirectory(), "keys");
+  writeFileSync(list, "a\nlater\n");
+  expect(await cli(...window, "--keys-from", list)).toEqual(result(1, 'not written in the window: 1 key: "later"'));
+  expect(await run("MGET a later")).toEqual([["old", "new"]]);
+  expect(await cli(...window, "--match", "b*")).toEqual(result(1, "has changed none of the selected keys"));
 });
 
 test("a flush on the cluster port is undone in all shards by any of its ids", async () => {

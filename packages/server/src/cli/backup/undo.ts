@@ -6,7 +6,7 @@ import { openObjectStore } from "../../transfer/objects/index.ts";
 import type { ChoiceOptions } from "../../transfer/restore/choice.ts";
 import { undo as runUndo, type UndoReport, type UndoTarget } from "../../transfer/undo/index.ts";
 import { resolveCluster } from "../admin/address.ts";
-import { indexFields, Reporter, reasonFields } from "../copying/report.ts";
+import { indexFields, RECREATED_KEYS_ADVICE, Reporter, reasonFields } from "../copying/report.ts";
 import { addressOfAll, retryOptionsOf, type TransferOptions } from "../copying/transfer.ts";
 import { stoppable } from "../interrupt.ts";
 import type { ConnectionOptions } from "../options/connection.ts";
@@ -51,8 +51,17 @@ export async function undo(source: string, options: Options): Promise<ExitCode> 
   }
 }
 
-const isOk = ({ conflicts, raced, leftOut, indexes }: UndoReport): boolean =>
-  conflicts.count + raced.count + indexes.differing.length + indexes.refused.length === 0 && leftOut.isEmpty;
+function isOk(report: UndoReport): boolean {
+  const { conflicts, raced, notInWindow, leftOut, indexes } = report;
+  const failures =
+    conflicts.count + raced.count + notInWindow.count + indexes.differing.length + indexes.refused.length;
+  return failures === 0 && leftOut.isEmpty && !isEmpty(report);
+}
+
+/** A window that has changed nothing is most likely the wrong one. */
+const isEmpty = ({ restored, deleted, conflicts, alreadyUndone, expired, leftOut, indexes }: UndoReport): boolean =>
+  restored.count + deleted.count + conflicts.count + alreadyUndone + expired + indexes.names.length === 0 &&
+  leftOut.isEmpty;
 
 function fieldsOf(report: UndoReport, options: Options): object {
   const { stored, existing, differing, leftOut } = report.copies;
@@ -62,6 +71,7 @@ function fieldsOf(report: UndoReport, options: Options): object {
     deleted: report.deleted.fields(),
     conflicts: report.conflicts.fields(),
     raced: report.raced.fields(),
+    notInWindow: report.notInWindow.fields(),
     alreadyUndone: report.alreadyUndone,
     expired: report.expired,
     leftOut: [report.leftOut, leftOut].flatMap(reasonFields),
@@ -87,8 +97,13 @@ function describe(report: UndoReport, options: Options, reporter: Reporter): str
   if (unselectedIndexes.length > 0)
     text += `dropped, and restored only with all of database 0: ${data.countOfIndexes(unselectedIndexes.length)}: ${data.namesOfIndexes(unselectedIndexes)}\n`;
   text += report.raced.describe("restored, although a client created and deleted them at the same moment");
-  if (conflicts.count > 0)
-    text += conflicts.describe("conflicts, which were written later and stay") + describeCopies(report, options);
+  text += report.notInWindow.describe("listed in --keys-from, but not written in the window");
+  if (isEmpty(report))
+    text += "The window has changed none of the selected keys. `sherd changes` shows what changed when.\n";
+  if (conflicts.count > 0) {
+    text += conflicts.describe("conflicts, which were written later and stay");
+    text += describeCopies(report, options) + RECREATED_KEYS_ADVICE;
+  }
   return text;
 }
 

@@ -22,6 +22,7 @@ export interface Comparison {
   readonly after: PastState | undefined;
   readonly replaced: WriteHistory["replaced"];
   readonly names: NameSpool;
+  /** It is asked about every key that the window has written or flushed, and about no other. */
   readonly isSelected: (name: data.KeyName) => boolean;
   /** Keys and fields of the database that expire up to this time count as absent. */
   readonly cutoffMs: (database: number) => number;
@@ -52,7 +53,8 @@ export async function findDifferences(comparison: Comparison): Promise<void> {
         );
       }
     }
-    for await (const part of names.parts(PART_KEYS_MAX)) {
+    for await (const written of names.parts(PART_KEYS_MAX)) {
+      const part = written.filter(isSelected);
       for (const database of new Set(part.map((name) => name.database))) {
         const keys = part.filter((name) => name.database === database && !replaced.has(database, keySlot(name.key)));
         await compare(database, await rowsIn(before, database, keys), await rowsIn(after, database, keys));

@@ -11,6 +11,8 @@ export class UndoReport {
   readonly conflicts: KeyList;
   /** Keys that a client has created and deleted while the transaction that restored them was in flight. */
   readonly raced: KeyList;
+  /** The keys of a list that the window has neither written nor flushed. */
+  readonly notInWindow: KeyList;
   readonly leftOut: LeftOut = new LeftOut();
   /** The keys that an earlier undo has changed, or that are as before the window again. */
   alreadyUndone = 0;
@@ -28,9 +30,10 @@ export class UndoReport {
     this.deleted = new KeyList("deleted", warn, [tmpdir(), "."]);
     this.conflicts = new KeyList("conflicts", warn);
     this.raced = new KeyList("raced", warn);
+    this.notInWindow = new KeyList("not-in-window", warn);
   }
 
   close(): void {
-    for (const list of [this.restored, this.deleted, this.conflicts, this.raced]) list.close();
+    for (const list of [this.restored, this.deleted, this.conflicts, this.raced, this.notInWindow]) list.close();
   }
 }

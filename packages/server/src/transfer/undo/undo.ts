@@ -48,7 +48,10 @@ export async function undo(job: UndoJob): Promise<UndoReport> {
   try {
     replayed = await replayWindow(window, { ...job, runner, startProgress, own, isSelected, onRace });
     await restoreIndexes(job, replayed.droppedIndexes, report);
-    await undoKeys(job, replayed, { report, own, isSelected, nowMs });
+    // The first filter also sees the later writes.
+    const inWindow = new KeyFilter(job.selection);
+    await undoKeys(job, replayed, { report, own, isSelected: (name) => inWindow.matches(name), nowMs });
+    for (const key of inWindow.unseen()) report.notInWindow.add(key);
     return report;
   } finally {
     hasEnded = true;
