@@ -24,7 +24,7 @@ function fakeCheckout(failing = "nothing") {
   program("bin/npx", record);
   program("bin/micromamba", "exit 1");
   program(".ci/install-redis", "");
-  program(".ci/install-network", "");
+  program(".ci/install-programs", "");
   program(".ci/install-go", "");
   program(".ci/install-helm", "");
   program(".ci/build-site", "");

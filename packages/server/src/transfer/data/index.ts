@@ -159,7 +159,7 @@ export {
   type Value,
   withFieldExpiry,
 } from "./values/value.ts";
-export { compare, EXPIRY_TOLERANCE_MS, isSameRecord } from "./writing/compare.ts";
+export { compare, EXPIRY_TOLERANCE_MS } from "./writing/compare.ts";
 export { DifferenceFinder } from "./writing/difference-finder.ts";
 export { EvictionWatch, evictionLimitOf, mustFitCeiling } from "./writing/eviction.ts";
 export { type Existing, nothingWritten, Writer, type Written } from "./writing/write.ts";

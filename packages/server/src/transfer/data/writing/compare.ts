@@ -40,7 +40,7 @@ export async function compare(reader: Reader, records: readonly DataRecord[], to
 type Contents = Pick<DataRecord, "value" | "expiresAtMs">;
 
 /** Whether the values are equal now, and the expiry times differ by at most `toleranceMs`. It disposes of nothing. */
-export function isSameRecord(one: Contents, other: Contents, toleranceMs = 0): boolean {
+function isSameRecord(one: Contents, other: Contents, toleranceMs: number): boolean {
   const isSameExpiry =
     one.expiresAtMs === undefined || other.expiresAtMs === undefined
       ? one.expiresAtMs === other.expiresAtMs
