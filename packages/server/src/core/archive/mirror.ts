@@ -86,6 +86,7 @@ export class Mirror {
   #unreadSegment: number;
   #newest: Pick<RoundsState, "positions" | "lastGroup"> = { positions: [], lastGroup: 0 };
   #timeMs = 0;
+  #runningMs = 0;
   #changes: MirrorChanges | undefined;
   #roundBytes = 0;
   #hasApplied = false;
@@ -103,6 +104,11 @@ export class Mirror {
   get point(): MirrorPoint {
     const lsns = Array.from(this.#logs.keys(), (group) => [group, this.#lsnOf(group)] as const);
     return { lsns, lastGroup: this.#newest.lastGroup, timeMs: this.#timeMs };
+  }
+
+  /** Tells an observer of rows the archive's time of the running command. Its entry's timestamp can be earlier. */
+  get runningMs(): number {
+    return this.#runningMs;
   }
 
   /** `advance` never asks for an earlier segment than this one. */
@@ -313,6 +319,7 @@ export class Mirror {
     const timed = (shard: ReplayedGroup, lsn: Lsn): boolean => {
       if (!includes(shard, lsn)) return false;
       const timeMs = log.timeOf(entryIndexOf(lsn));
+      this.#runningMs = timeMs;
       this.#changes?.setTimes(runsAhead ? this.#timeMs : timeMs - 1, timeMs);
       return true;
     };

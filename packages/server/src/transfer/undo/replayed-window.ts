@@ -56,7 +56,7 @@ export async function replayWindow(window: Window, options: ReplayOptions): Prom
     return names.spill();
   };
   const feed = new LogFeed({ ...options, mirror, tail, beforeStep });
-  const passage = { replay, feed, runner, history: { ...options, names } };
+  const passage = { replay, mirror, feed, runner, history: { ...options, names } };
   try {
     const states = await ("toMs" in window ? passTimes(window, passage) : passFlush(window, passage));
     const isExpirySuspended = (database: number): boolean =>
@@ -70,6 +70,7 @@ export async function replayWindow(window: Window, options: ReplayOptions): Prom
 
 interface Passage {
   readonly replay: Replay;
+  readonly mirror: Mirror;
   readonly feed: LogFeed;
   readonly runner: ReplayRunner;
   readonly history: Omit<HistoryOptions, "periodOf">;
@@ -89,7 +90,7 @@ function observe(replay: Replay, options: HistoryOptions, stops?: FlushStops): W
 }
 
 async function passTimes({ fromMs, toMs }: Extract<Window, { toMs: number }>, passage: Passage): Promise<States> {
-  const { replay, feed, runner } = passage;
+  const { replay, mirror, feed, runner } = passage;
   const pinAt = async (timeMs: number): Promise<PastState> => {
     await feed.advanceTo(timeMs);
     return runner.run(pinState(replay.deps.store, shardsOf(replay)));
@@ -97,9 +98,7 @@ async function passTimes({ fromMs, toMs }: Extract<Window, { toMs: number }>, pa
   const before = await pinAt(fromMs);
   // A shard runs past the window's end until it has finished a batch that was committed in the window.
   const periodOf = ({ machine }: ReplayedGroup): Period =>
-    history.hasEnded || (machine.running.timeMs > toMs && machine.running.opcode !== Opcode.finish)
-      ? "after"
-      : "inside";
+    history.hasEnded || (mirror.runningMs > toMs && machine.runningOpcode !== Opcode.finish) ? "after" : "inside";
   const history: WriteHistory = observe(replay, { ...passage.history, periodOf });
   const after = await pinAt(toMs);
   history.hasEnded = true;

@@ -69,7 +69,7 @@ export class WriteHistory {
     const onKey = (slot: Slot, key: Uint8Array): void => {
       const period = this.#options.periodOf(shard, "key");
       if (period === "before" || !source.ownership.owns(slot) || this.#options.own.includes(key)) return;
-      const { opcode } = machine.running;
+      const opcode = machine.runningOpcode;
       if (opcode === Opcode.expireKey || opcode === Opcode.expireFields) return;
       const name = { database: numbers.indexOf(databaseOf(slot)), key };
       if (!this.#options.isSelected(name)) return;

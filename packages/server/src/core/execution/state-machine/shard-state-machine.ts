@@ -140,9 +140,9 @@ export class ShardStateMachine implements StateMachine {
     return this.#state.participant.applied;
   }
 
-  /** Tells an observer of rows which command is running, and the timestamp of its entry. */
-  get running(): { readonly opcode: number; readonly timeMs: number } {
-    return { opcode: this.#decoder.command.opcode, timeMs: this.#decoder.logTimeMs };
+  /** Tells an observer of rows which command is running. */
+  get runningOpcode(): number {
+    return this.#decoder.command.opcode;
   }
 
   get lastMessage(): number {
