@@ -70,13 +70,19 @@ test("--skip-existing continues a restore, but fails and names everything that d
 });
 
 test("--into-database needs an empty database, and leaves the original one alone", async () => {
-  const { node, run, setAll } = await backedUp();
+  const { node, run, setAll } = await backedUp((node) => ask(node, "EXPIREAT cart:12 4000000000"));
   await setAll(["cart:1"], "new");
   const aside = ["--match=cart:1*", "--database=0", "--into-database=3"];
   expect(await run("restore", ...aside)).toEqual(result(0, /restored 11 keys/));
   expect(await run("restore", ...aside)).toEqual(result(2, /has keys in database 3/));
   const replies = await Promise.all(["GET cart:1", "SELECT 3", "GET cart:1"].map((line) => ask(node, line)));
   expect(replies).toEqual(["new", "OK", "old"]);
+
+  await setAll(["cart:11"], "new");
+  await ask(node, "EXPIREAT cart:12 4000000002");
+  expect(await run("restore", ...aside, "--replace")).toEqual(
+    result(0, /will overwrite .* 2 keys: "cart:1[12]" in database 3, "cart:1[12]" in database 3\n/),
+  );
 });
 
 // The options of `script` are those of util-linux.

@@ -253,6 +253,7 @@ test("a key stays until the cluster deletes it after its TTL, and a large value 
   cluster.direct("set c 1 ex 900");
   settle(cluster);
   for (const line of ["del b", "del c"]) cluster.direct(line);
+  cluster.direct(["rpush", "most", ...times(16_384, () => "x")]);
   cluster.direct(["rpush", "many", ...times(16_385, () => "x")]);
   cluster.direct(["rpush", "wide", ...times(300, () => "x".repeat(4_000))]);
   cluster.direct(`setrange long ${2 ** 20} x`);
@@ -267,6 +268,7 @@ test("a key stays until the cluster deletes it after its TTL, and a large value 
     { op: "set", key: "c" },
     { op: "expire", key: "b" },
     { op: "delete", key: "c" },
+    { op: "set", key: "most", value: times(16_384, () => "x") },
     { op: "set", key: "many", type: "list", large: true },
     { op: "set", key: "wide", type: "list", large: true },
     { op: "set", key: "long", type: "string", large: true, expiresAtMs: LATER_MS },
