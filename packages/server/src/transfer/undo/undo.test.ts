@@ -6,7 +6,7 @@ import { groupId } from "../../core/base/index.ts";
 import type { Span } from "../archive/index.ts";
 import { KeyMarks } from "./key-marks.ts";
 import { NameSpool } from "./name-spool.ts";
-import { markersOf } from "./window.ts";
+import { describeStragglers, markersOf } from "./window.ts";
 
 const names = Array.from({ length: 5_000 }, (_, at) => ({
   database: at % 16,
@@ -54,4 +54,8 @@ test("a flush of one shard stands for the nearest equal flush of each other shar
   const idsOf = (id: string) => markersOf({ markers }, id, { coordinator: groupId(9) }).map((marker) => marker.id);
   expect(idsOf("second")).toEqual(["first", "second"]);
   expect(idsOf("coordinated")).toEqual(["coordinated"]);
+  const map = { coordinator: groupId(9) };
+  const warningOf = (id: string) => describeStragglers({ markers }, markersOf({ markers }, id, map), map);
+  expect(warningOf("second").match(/--undo \w+/g)).toEqual(["--undo late"]);
+  expect(warningOf("coordinated")).toBe("");
 });

@@ -62,6 +62,7 @@ export async function findWindow(objects: ObjectStore, target: UndoTarget, optio
   options.warn(describeDoubts(choice.span, choice.point).join(""));
   if ("toMs" in target) return { ...target, timeline: newest.number, name: `${target.fromMs}-${target.toMs}` };
   const markers = markersOf(choice.span, target.id, options.map);
+  options.warn(describeStragglers(choice.span, markers, options.map));
   const [first] = markers as [Span["markers"][number]];
   return { timeline: newest.number, fromMs: first.timeMs - 1, name: first.id, markers };
 }
@@ -102,18 +103,39 @@ export function markersOf(
       "Another SWAPDB reverses it, but also moves the keys that were written since. To leave those where they are, " +
         `pass --undo --from ${timeText(timeMs - 1)} --to ${timeText(timeMs)}, first with --dry-run.`,
     );
-  if (named.group === map.coordinator) return [named];
-  const distanceOf = (marker: Marker): number => Math.abs(marker.timeMs - timeMs);
-  const nearest = new Map([[named.group, named]]);
-  for (const marker of markers.toSorted((one, other) => distanceOf(one) - distanceOf(other))) {
-    const isAlike = marker.command === command && marker.databases.join() === databases.join();
-    if (
-      isAlike &&
-      marker.group !== map.coordinator &&
-      distanceOf(marker) <= SERIES_MS_MAX &&
-      !nearest.has(marker.group)
+  const series = nearestOfEachShard(markers, named, map).filter((marker) => distanceOf(marker, named) <= SERIES_MS_MAX);
+  return markers.filter((marker) => marker === named || series.includes(marker));
+}
+
+/** Names the equal flushes of the shards that `series` lacks. A slow client may have sent them as part of the same flush. */
+export function describeStragglers(
+  { markers }: Pick<Span, "markers">,
+  series: Span["markers"],
+  map: Pick<ClusterMap, "coordinator">,
+): string {
+  return nearestOfEachShard(markers, series[0] as Span["markers"][number], map)
+    .filter(({ group }) => !series.some((marker) => marker.group === group))
+    .map(
+      ({ id, command, timeMs }) =>
+        `warning: this undo leaves out the ${command} of another shard at ${timeText(timeMs)}. If that was a mistake too, also run --undo ${id}.\n`,
     )
+    .join("");
+}
+
+const distanceOf = (one: Marker, other: Marker): number => Math.abs(one.timeMs - other.timeMs);
+
+/** Returns the nearest flush like `named` of each other shard. The coordinator's flush covers all shards by itself. */
+function nearestOfEachShard(
+  markers: Span["markers"],
+  named: Marker,
+  { coordinator }: Pick<ClusterMap, "coordinator">,
+): Span["markers"] {
+  if (named.group === coordinator) return [];
+  const nearest = new Map<Marker["group"], Span["markers"][number]>();
+  for (const marker of markers.toSorted((one, other) => distanceOf(one, named) - distanceOf(other, named))) {
+    const isAlike = marker.command === named.command && marker.databases.join() === named.databases.join();
+    if (isAlike && marker.group !== coordinator && marker.group !== named.group && !nearest.has(marker.group))
       nearest.set(marker.group, marker);
   }
-  return markers.filter((marker) => nearest.get(marker.group) === marker);
+  return [...nearest.values()];
 }
