@@ -15,6 +15,8 @@ import { dial } from "../harness/users.ts";
 
 const PATIENTLY = { timeout: 90_000 };
 const PAUSE_MS = 400;
+/** A round of `sherd changes` covers at most one second of the log. */
+const ROUND_MS = 1_500;
 const range = (count: number, from = 0): number[] => Array.from({ length: count }, (_, at) => from + at);
 const blocksUnder = (heading: string): string[] =>
   blocksOf("guide/undo.md").flatMap((block) => (block.heading === heading ? [block.text] : []));
@@ -154,15 +156,24 @@ async function setUp() {
 
 test.skipIf(isSkipped)("a deploy that has emptied carts is undone, and every good write stays", async () => {
   const { node, archive, shop, type } = await setUp();
-  for (const from of [0, 40]) {
-    await Promise.all(range(40, from).map((at) => ask(node, `SET cart:${at} []`)));
-    await shop.serveMore();
-  }
+  // The writes of one round share a line, so each step waits for the next round.
+  const inRound = async (first: number, count: number, write: (at: number) => Promise<unknown>): Promise<void> => {
+    await Promise.all(range(count, first).map(write));
+    await sleep(ROUND_MS);
+  };
+  const damage = (at: number) => ask(node, `SET cart:${at} []`);
+  await inRound(0, 40, damage);
+  // Customers write during the deploy, both after and before their carts are emptied.
+  await inRound(35, 10, (at) => shop.setCart(at, '["meanwhile"]'));
+  await inRound(40, 40, damage);
+  await inRound(75, 10, (at) => shop.setCart(at, '["later"]'));
+  // This prints the emptied value again, which must not stretch any window.
+  await inRound(0, 1, (at) => ask(node, `EXPIRE cart:${at} 9999`));
+  shop.carts.set("cart:0", "[]");
   await archive.caughtUp();
-  await Promise.all(range(21, 70).map((at) => shop.setCart(at, '["later"]')));
 
   const output = await type(blocksUnder("Wrong writes").join("\n"), 1);
-  expect(output).toMatch(/to restore: 70 keys.*conflicts.*: 10 keys.*restored: 70 keys.*conflicts.*: 10 keys/s);
+  expect(output).toMatch(/to restore: 69 keys.*conflicts.*: 11 keys.*restored: 69 keys.*conflicts.*: 11 keys/s);
   expect(await ask(node, "GET old:cart:75")).toBe('["item-75"]');
   await shop.close();
   await drained(shop.queue);

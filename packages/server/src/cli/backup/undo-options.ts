@@ -28,7 +28,7 @@ export const addUndoOptions = (command: Command): Command =>
     .addOption(
       new Option(
         "--undo [id]",
-        "undo a flush that --list shows, or the writes from --from to --to, and keep all later writes",
+        "undo a flush that --list shows, the lines of `sherd changes` in --keys-from, or the writes from --from to --to; later writes stay",
       ).conflicts([...OTHER_MODES, ...OF_A_RESTORE]),
     )
     .option("--from <time>", "with --undo: the last time before the mistake, such as 2027-01-12T09:41:07Z", parseTime)
@@ -50,9 +50,12 @@ export function checkUndoOptions(command: Command): void {
       if (name in options) refuse(`option '${flag}' needs option '--undo'`);
   } else if (undo !== true) {
     if ((from ?? to) !== undefined) refuse("option '--undo' takes either an id, or '--from' and '--to'");
-  } else if (from === undefined || to === undefined)
-    refuse("option '--undo' needs the id of a flush that '--list' shows, or both '--from' and '--to'");
-  else if (from >= to) refuse("the time of '--from' must be before that of '--to'");
+  } else if (from === undefined || to === undefined) {
+    if ((from ?? to) !== undefined || options.keysFrom === undefined)
+      refuse(
+        "option '--undo' needs the id of a flush that '--list' shows, lines of 'sherd changes' in '--keys-from', or both '--from' and '--to'",
+      );
+  } else if (from >= to) refuse("the time of '--from' must be before that of '--to'");
   else if ((options.all ?? options.match ?? options.keysFrom ?? options.database) === undefined)
     refuse(
       "option '--undo' also reverts the good writes of the window, so choose the keys with '--match', '--keys-from' or '--database', or pass '--all'",

@@ -2,9 +2,10 @@ import { SherdError } from "../../core/base/index.ts";
 import type { ExitCode } from "../../terminal/exit-codes.ts";
 import { openArchivedCluster } from "../../transfer/archive/index.ts";
 import * as data from "../../transfer/data/index.ts";
+import type { KeySet, Selection } from "../../transfer/driver/index.ts";
 import { openObjectStore } from "../../transfer/objects/index.ts";
 import type { ChoiceOptions } from "../../transfer/restore/choice.ts";
-import { undo as runUndo, type UndoReport, type UndoTarget } from "../../transfer/undo/index.ts";
+import { KeyWindows, undo as runUndo, type UndoReport, type UndoTarget } from "../../transfer/undo/index.ts";
 import { resolveCluster } from "../admin/address.ts";
 import { indexFields, RECREATED_KEYS_ADVICE, Reporter, reasonFields } from "../copying/report.ts";
 import { addressOfAll, retryOptionsOf, type TransferOptions } from "../copying/transfer.ts";
@@ -15,17 +16,20 @@ import type { UndoOptions } from "./undo-options.ts";
 
 type Options = UndoOptions & ConnectionOptions & TransferOptions & ChoiceOptions;
 
-const targetOf = ({ undo: id, from, to }: UndoOptions): UndoTarget =>
-  typeof id === "string" ? { id } : { fromMs: from as number, toMs: to as number };
+function targetOf({ undo: id, from, to }: UndoOptions, { keys }: Selection): UndoTarget {
+  if (typeof id === "string") return { id };
+  return from === undefined ? new KeyWindows(keys as KeySet) : { fromMs: from, toMs: to as number };
+}
 
 export async function undo(source: string, options: Options): Promise<ExitCode> {
   const [reporter, stopper] = [new Reporter(options), new AbortController()];
   const address = await addressOfAll(resolveCluster(options, "changes"));
+  const selection = await selectionOf(options);
   const job = {
     ...options,
     ...retryOptionsOf(options),
-    target: targetOf(options),
-    selection: await selectionOf(options),
+    target: targetOf(options, selection),
+    selection,
     isDryRun: options.dryRun === true,
     prefix: options.intoPrefix === undefined ? undefined : Buffer.from(options.intoPrefix),
     objects: await openObjectStore(source),

@@ -11,7 +11,7 @@ export { copySource } from "./copy-source.ts";
 export { findDifferences } from "./differences.ts";
 export { fileSink, mayHaveKeys } from "./file-sink.ts";
 export { describeFirstKeys, KeyList } from "./key-list.ts";
-export { readKeySet } from "./key-set.ts";
+export { type KeySet, readKeySet } from "./key-set.ts";
 export { isPartial, KeyFilter, namesKeys, type Selection } from "./selection.ts";
 export { fileSource, openedSource, withSource } from "./sources.ts";
 export { storeSink } from "./store-sink.ts";

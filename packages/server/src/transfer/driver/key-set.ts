@@ -1,3 +1,4 @@
+import type { WriteTimes } from "../../core/archive/index.ts";
 import { DATABASES, KEY_BYTES_MAX, SherdError } from "../../core/base/index.ts";
 import { formatNumber } from "../../terminal/output.ts";
 import * as data from "../data/index.ts";
@@ -10,6 +11,8 @@ const NAMES_BYTES_MAX = 512 * 1024 * 1024;
 export interface ListedKey {
   readonly database: number | undefined;
   readonly key: Uint8Array;
+  /** A line of `sherd changes` also says when the key was written. */
+  readonly times?: WriteTimes | undefined;
 }
 
 const ANY_DATABASE = DATABASES;
@@ -18,14 +21,23 @@ const idOf = (database: number, name: string): string => String.fromCharCode(dat
 /** The keys of `--keys-from`. Each has a position from 0 to `size - 1`. */
 export class KeySet {
   readonly #positions: Map<string, number> = new Map();
+  readonly #times: (WriteTimes | undefined)[] = [];
 
   get size(): number {
     return this.#positions.size;
   }
 
-  add({ database = ANY_DATABASE, key }: ListedKey): void {
+  /** The times of each key's earliest line, by position. */
+  get times(): readonly (WriteTimes | undefined)[] {
+    return this.#times;
+  }
+
+  add({ database = ANY_DATABASE, key, times }: ListedKey): void {
     const id = data.textOf(Buffer.concat([Buffer.of(database), key]));
-    if (!this.#positions.has(id)) this.#positions.set(id, this.size);
+    const position = this.#positions.get(id) ?? this.size;
+    this.#positions.set(id, position);
+    const known = this.#times[position];
+    if (known === undefined || (times !== undefined && times.lastMs < known.lastMs)) this.#times[position] = times;
   }
 
   /** Returns the positions of the entries that stand for a key, whose name has one character per byte. */
@@ -81,16 +93,21 @@ const tooLong = (name: string): SherdError =>
 function parseLine(line: string): ListedKey | undefined {
   if (line.trim() === "") return undefined;
   if (!/^\s*\{\s*"/.test(line)) return { database: undefined, key: data.decodeBytes(line, KEY_BYTES_MAX, "the key") };
-  let fields: { readonly database?: unknown; readonly key?: unknown; readonly op?: unknown };
+  let fields: Partial<Record<"database" | "key" | "op" | "after" | "time", unknown>>;
   try {
     fields = JSON.parse(line) as typeof fields;
   } catch {
     throw new data.InvalidLine("the line begins like JSON, but is not valid");
   }
-  const { database, key, op } = fields;
+  const { database, key, op, after, time } = fields;
   if (op === "cursor") return undefined;
   const isValid = typeof database === "number" && Number.isInteger(database) && database >= 0 && database < DATABASES;
   if (database !== undefined && !isValid)
     throw new data.InvalidLine(`"database" must be a number from 0 to ${DATABASES - 1}`);
-  return { database: isValid ? database : undefined, key: data.decodeBytes(key, KEY_BYTES_MAX, '"key"') };
+  const [afterMs, lastMs] = [Date.parse(String(after)), Date.parse(String(time))];
+  return {
+    database: isValid ? database : undefined,
+    key: data.decodeBytes(key, KEY_BYTES_MAX, '"key"'),
+    times: isValid && afterMs < lastMs ? { afterMs, lastMs } : undefined,
+  };
 }

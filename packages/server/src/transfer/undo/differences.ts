@@ -19,6 +19,7 @@ export interface Difference extends data.KeyName {
 export interface Comparison {
   /** Several states have different slots. That occurs only with a flush, after which there are no keys. */
   readonly before: readonly PastState[];
+  readonly stateBefore: (name: data.KeyName) => PastState;
   readonly after: PastState | undefined;
   readonly replaced: WriteHistory["replaced"];
   readonly names: NameSpool;
@@ -32,7 +33,7 @@ export interface Comparison {
 }
 
 export async function findDifferences(comparison: Comparison): Promise<void> {
-  const { after, replaced, names, isSelected } = comparison;
+  const { after, replaced, isSelected } = comparison;
   for (const before of comparison.before) {
     const compare = (database: number, oldRows: Rows, newRows: Rows): Promise<void> =>
       compareRows(comparison, database, { state: before, rows: oldRows }, newRows);
@@ -53,11 +54,22 @@ export async function findDifferences(comparison: Comparison): Promise<void> {
         );
       }
     }
-    for await (const written of names.parts(PART_KEYS_MAX)) {
-      const part = written.filter(isSelected);
-      for (const database of new Set(part.map((name) => name.database))) {
-        const keys = part.filter((name) => name.database === database && !replaced.has(database, keySlot(name.key)));
-        await compare(database, await rowsIn(before, database, keys), await rowsIn(after, database, keys));
+  }
+  await compareWritten(comparison);
+}
+
+/** Compares the keys that commands have written, in the slots that were neither flushed nor swapped. */
+async function compareWritten(comparison: Comparison): Promise<void> {
+  const { stateBefore, after, replaced, names, isSelected } = comparison;
+  for await (const written of names.parts(PART_KEYS_MAX)) {
+    const part = written.filter((name) => isSelected(name) && !replaced.has(name.database, keySlot(name.key)));
+    const states = part.map(stateBefore);
+    for (const state of new Set(states)) {
+      const ofState = part.filter((_, at) => states[at] === state);
+      for (const database of new Set(ofState.map((name) => name.database))) {
+        const keys = ofState.filter((name) => name.database === database);
+        const rows = await rowsIn(state, database, keys);
+        await compareRows(comparison, database, { state, rows }, await rowsIn(after, database, keys));
       }
     }
   }

@@ -1,6 +1,7 @@
 import type { Marker, Replay, ReplayedGroup, StoreTask } from "../../core/archive/index.ts";
 import type { GroupId, Lsn } from "../../core/base/index.ts";
 import { type BatchId, compareBatchIds } from "../../core/execution/state-machine/index.ts";
+import type { KeyName } from "../data/index.ts";
 import { type PastState, pinState } from "./past-state.ts";
 import type { Period } from "./write-history.ts";
 
@@ -45,7 +46,7 @@ export class FlushStops {
   }
 
   /** Only the clearing is undone. The other writes of its cross-shard batch may be those of later commands. */
-  periodOf(shard: ReplayedGroup, change: "key" | "flush" | "swap"): Period {
+  periodOf(shard: ReplayedGroup, change: KeyName | "flush" | "swap"): Period {
     const { lsn } = shard.machine.applied;
     // The history ignores a later change of a slot that has not been cleared yet.
     if (this.#pinned.size === 0) return "before";

@@ -11,6 +11,7 @@
  *
  * It does not undo changes of functions, scripts, users or settings, and does not print or handle signals.
  */
+export { KeyWindows } from "./key-windows.ts";
 export type { UndoReport } from "./report.ts";
 export { undo } from "./undo.ts";
 export type { UndoTarget } from "./window.ts";

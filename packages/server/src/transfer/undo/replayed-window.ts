@@ -4,7 +4,7 @@ import { hasDatabase, SherdError } from "../../core/base/index.ts";
 import { Opcode } from "../../core/execution/state-machine/index.ts";
 import { rowsOf } from "../archive/catalog.ts";
 import type { ArchivedCluster } from "../archive/types.ts";
-import type { IndexEntry } from "../data/index.ts";
+import type { IndexEntry, KeyName } from "../data/index.ts";
 import { textOf } from "../data/index.ts";
 import type { Monitor } from "../driver/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
@@ -16,11 +16,13 @@ import { LogFeed } from "./log-feed.ts";
 import { NameSpool } from "./name-spool.ts";
 import { type PastState, pinState } from "./past-state.ts";
 import type { Window } from "./window.ts";
-import { type HistoryOptions, type Period, WriteHistory } from "./write-history.ts";
+import { type HistoryOptions, WriteHistory } from "./write-history.ts";
 
 /** One replay that has passed the window and has reached the present. */
 export interface ReplayedWindow {
   readonly before: readonly PastState[];
+  /** Returns the state before the window of a key in `names`. */
+  readonly stateBefore: (name: KeyName) => PastState;
   readonly after: PastState | undefined;
   readonly history: WriteHistory;
   readonly names: NameSpool;
@@ -76,7 +78,7 @@ interface Passage {
   readonly history: Omit<HistoryOptions, "periodOf">;
 }
 
-type States = Pick<ReplayedWindow, "before" | "after" | "history" | "droppedIndexes">;
+type States = Pick<ReplayedWindow, "before" | "stateBefore" | "after" | "history" | "droppedIndexes">;
 
 function observe(replay: Replay, options: HistoryOptions, stops?: FlushStops): WriteHistory {
   const history = new WriteHistory(options);
@@ -89,23 +91,27 @@ function observe(replay: Replay, options: HistoryOptions, stops?: FlushStops): W
   return history;
 }
 
-async function passTimes({ fromMs, toMs }: Extract<Window, { toMs: number }>, passage: Passage): Promise<States> {
-  const { replay, mirror, feed, runner } = passage;
-  const pinAt = async (timeMs: number): Promise<PastState> => {
-    await feed.advanceTo(timeMs);
-    return runner.run(pinState(replay.deps.store, shardsOf(replay)));
-  };
-  const before = await pinAt(fromMs);
+async function passTimes(window: Extract<Window, { toMs: number }>, passage: Passage): Promise<States> {
+  const [{ fromMs, toMs, ofKeys }, { replay, mirror, feed, runner }] = [window, passage];
+  const pin = (): Promise<PastState> => runner.run(pinState(replay.deps.store, shardsOf(replay)));
+  await feed.advanceTo(fromMs);
+  const before = await pin();
   // A shard runs past the window's end until it has finished a batch that was committed in the window.
-  const periodOf = ({ machine }: ReplayedGroup): Period =>
-    history.hasEnded || (mirror.runningMs > toMs && machine.runningOpcode !== Opcode.finish) ? "after" : "inside";
+  const periodOf: HistoryOptions["periodOf"] = ({ machine }, change) => {
+    if (history.hasEnded) return "after";
+    if (ofKeys !== undefined) return ofKeys.periodOf(change, mirror.runningMs);
+    return mirror.runningMs > toMs && machine.runningOpcode !== Opcode.finish ? "after" : "inside";
+  };
   const history: WriteHistory = observe(replay, { ...passage.history, periodOf });
-  const after = await pinAt(toMs);
+  await ofKeys?.open(before, (timeMs) => feed.advanceTo(timeMs), pin);
+  await feed.advanceTo(toMs);
+  const after = await pin();
   history.hasEnded = true;
   await feed.catchUp();
   const kept = new Set(after.indexes.map(({ args }) => textOf(args[0])));
   const droppedIndexes = before.indexes.filter(({ args }) => !kept.has(textOf(args[0])));
-  return { before: [before], after, history, droppedIndexes };
+  const stateBefore = (name: KeyName): PastState => ofKeys?.stateBefore(name) ?? before;
+  return { before: [before], stateBefore, after, history, droppedIndexes };
 }
 
 async function passFlush({ markers }: Extract<Window, { markers: unknown }>, passage: Passage): Promise<States> {
@@ -119,5 +125,7 @@ async function passFlush({ markers }: Extract<Window, { markers: unknown }>, pas
       advice: "Nothing was changed. Pass --from and --to with times around the flushes that --list shows.",
     });
   const droppedIndexes = history.replaced.databases.has(0) ? (stops.states[0]?.indexes ?? []) : [];
-  return { before: stops.states, after: undefined, history, droppedIndexes };
+  // The window of a flush writes no single key, so `names` stays empty.
+  const stateBefore = (): PastState => stops.states[0] as PastState;
+  return { before: stops.states, stateBefore, after: undefined, history, droppedIndexes };
 }

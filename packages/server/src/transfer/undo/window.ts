@@ -9,6 +9,7 @@ import { Catalog, type Span } from "../archive/index.ts";
 import { Timeline } from "../archive/timeline.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { type ArchiveChoice, type ChoiceOptions, choose, describeDoubts } from "../restore/choice.ts";
+import { KeyWindows } from "./key-windows.ts";
 
 /** An idle archive advances every 3 s. One that stands still for this long has no archiver. */
 const STALL_MS_MAX = 15_000;
@@ -16,11 +17,11 @@ const POLL_MS = 200;
 /** A client clears the shards one after the other within this time, if it flushes through the cluster port. */
 const SERIES_MS_MAX = 5_000;
 
-/** The writes after `fromMs` and up to `toMs`, or a flush that `--list` shows. */
-export type UndoTarget = { readonly fromMs: number; readonly toMs: number } | { readonly id: string };
+/** The writes after `fromMs` and up to `toMs`, those in each listed key's own window, or a flush that `--list` shows. */
+export type UndoTarget = { readonly fromMs: number; readonly toMs: number } | KeyWindows | { readonly id: string };
 
 export type Window = { readonly timeline: number; readonly fromMs: number; readonly name: string } & (
-  | { readonly toMs: number }
+  | { readonly toMs: number; readonly ofKeys?: KeyWindows | undefined }
   | { readonly markers: readonly Marker[] }
 );
 
@@ -60,7 +61,10 @@ export async function findWindow(objects: ObjectStore, target: UndoTarget, optio
     throw refusal(detail, LOOK_AT_OLD_VALUES);
   }
   options.warn(describeDoubts(choice.span, choice.point).join(""));
-  if ("toMs" in target) return { ...target, timeline: newest.number, name: `${target.fromMs}-${target.toMs}` };
+  if ("toMs" in target) {
+    const [{ fromMs, toMs }, ofKeys] = [target, target instanceof KeyWindows ? target : undefined];
+    return { fromMs, toMs, ofKeys, timeline: newest.number, name: `${fromMs}-${toMs}` };
+  }
   const markers = markersOf(choice.span, target.id, options.map);
   options.warn(describeStragglers(choice.span, markers, options.map));
   const [first] = markers as [Span["markers"][number]];

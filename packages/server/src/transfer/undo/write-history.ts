@@ -15,8 +15,8 @@ export type Period = "before" | "inside" | "after";
 export type Fate = "untouched" | "undone" | "written";
 
 export interface HistoryOptions {
-  /** Places the shard's running command. It is asked separately for a change of a key, and for a flush or swap. */
-  readonly periodOf: (shard: ReplayedGroup, change: "key" | "flush" | "swap") => Period;
+  /** Places the shard's running command. It is asked separately for a change of a selected key, and for a flush or swap. */
+  readonly periodOf: (shard: ReplayedGroup, change: KeyName | "flush" | "swap") => Period;
   readonly isSelected: (name: KeyName) => boolean;
   readonly own: OwnKeys;
   /** Gets each selected key that a command of the window has written, once. */
@@ -67,14 +67,14 @@ export class WriteHistory {
     let numbers = source.databaseNumbers;
     let ownLsn: Lsn | undefined;
     const onKey = (slot: Slot, key: Uint8Array): void => {
-      const period = this.#options.periodOf(shard, "key");
-      if (period === "before" || !source.ownership.owns(slot) || this.#options.own.includes(key)) return;
+      if (!source.ownership.owns(slot) || this.#options.own.includes(key)) return;
       const opcode = machine.runningOpcode;
       if (opcode === Opcode.expireKey || opcode === Opcode.expireFields) return;
       const name = { database: numbers.indexOf(databaseOf(slot)), key };
       if (!this.#options.isSelected(name)) return;
+      const period = this.#options.periodOf(shard, name);
       if (period === "inside") this.#noteInWindow(name);
-      else this.#noteLater(name, hashSlotOf(slot), ownLsn === machine.applied.lsn);
+      else if (period === "after") this.#noteLater(name, hashSlotOf(slot), ownLsn === machine.applied.lsn);
     };
     const onDatabases = (databases: readonly number[], change: "flush" | "swap"): void => {
       const period = this.#options.periodOf(shard, change);
