@@ -37,8 +37,9 @@ const LINES = [
 ] as const;
 const WRITES = [
   [11, "a", "inside"],
-  [12, "a", "inside"],
-  [13, "a", "after"],
+  [11, "a", "inside"],
+  [12, "a", "after"],
+  [22, "e", "after"],
   [25, "c", "before"],
   [35, "d", "before"],
   [40, "c", "before"],

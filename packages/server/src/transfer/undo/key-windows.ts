@@ -18,6 +18,7 @@ export class KeyWindows {
   readonly toMs: number = 0;
   readonly #keys: KeySet;
   readonly #times: readonly WriteTimes[];
+  readonly #endsMs: number[];
   readonly #statesMax: number;
   /** The state before each window that the replay has reached, by the key's position. */
   readonly #states: (PastState | undefined)[];
@@ -33,6 +34,7 @@ export class KeyWindows {
       throw new SherdError("SHERD_CONFIG_INVALID", 'A line of --keys-from lacks "database", "after" or "time".', {
         advice: "Nothing was changed. Pass whole lines of `sherd changes`, or give one window with --from and --to.",
       });
+    this.#endsMs = this.#times.map(({ lastMs }) => lastMs);
     this.#states = this.#times.map(() => undefined);
     for (const { afterMs, lastMs } of this.#times) {
       this.fromMs = Math.min(this.fromMs, afterMs);
@@ -72,10 +74,13 @@ export class KeyWindows {
       return "after";
     }
     const position = this.#positionOf(change);
-    if (this.#states[position] !== undefined)
-      return timeMs <= (this.#times[position] as WriteTimes).lastMs ? "inside" : "after";
-    this.#stale.add(position);
-    return "before";
+    if (this.#states[position] === undefined) {
+      this.#stale.add(position);
+      return "before";
+    }
+    // A line can hold a wrong write and a good one. The window ends with the first, so that such a key is a conflict.
+    this.#endsMs[position] = Math.min(this.#endsMs[position] as number, timeMs);
+    return timeMs <= (this.#endsMs[position] as number) ? "inside" : "after";
   }
 
   stateBefore(name: KeyName): PastState {
