@@ -52,6 +52,7 @@ const WITHOUT_JSON = {
   permit: "Its exit code is its whole result.",
   plan: "It prints a cluster file, which is always JSON.",
   proxy: "It is a server, and has no report.",
+  setup: "It only holds subcommands.",
   start: "It is a server, and has no report.",
 };
 

@@ -32,6 +32,7 @@ const TASKS: Readonly<Record<string, readonly Subcommand[]>> = {
     { name: "events", summary: "show the event log", load: () => import("./events.ts") },
     { name: "wait", summary: "wait until every shard has a leader", load: () => import("./wait.ts") },
     { name: "cluster", summary: "create, resize, upgrade and repair a cluster", load: () => import("./cluster.ts") },
+    { name: "setup", summary: "rotate secrets and replace hosts after init", load: () => import("./setup.ts") },
     { name: "acl", summary: "load users, or regain access", load: () => import("./acl.ts") },
   ],
   "Read and write keys:": [

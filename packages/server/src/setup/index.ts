@@ -12,4 +12,17 @@
 export { parseBackupLocation } from "./backup-location.ts";
 export { shellWord } from "./env-file.ts";
 export { parseHosts } from "./hosts.ts";
-export { addClient, addHost, createSetup, type Outcome, renewSetup } from "./operations.ts";
+export { OPERATOR } from "./names.ts";
+export {
+  addClient,
+  addHost,
+  type Context,
+  createSetup,
+  derive,
+  type Outcome,
+  renewSetup,
+  writing,
+} from "./operations.ts";
+export { urlOf } from "./operator-env.ts";
+export { operatorPath, passwordOf, readRecord, type Setup } from "./operator-record.ts";
+export { addStamp, hasStamp } from "./stamps.ts";

@@ -9,6 +9,7 @@ import { layOutNodes, type NamedHost, withAssignment } from "../planning/host-la
 import { defaultShards } from "../planning/preset.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
 import type { BackupLocation } from "./backup-location.ts";
+import { deriveAuthority } from "./ca-rotation.ts";
 import { CERTIFICATE_MS } from "./certificates.ts";
 import { writeFolders } from "./folders.ts";
 import { checkHosts, isLoopbackHost } from "./hosts.ts";
@@ -42,7 +43,7 @@ export interface Outcome {
 }
 
 /** Turns the errors of the file system, such as a full disk, into errors without a stack trace. */
-async function writing(directory: string, work: () => Promise<Outcome>): Promise<Outcome> {
+export async function writing<Result>(directory: string, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
   } catch (cause) {
@@ -51,7 +52,9 @@ async function writing(directory: string, work: () => Promise<Outcome>): Promise
   }
 }
 
-async function derive(setup: Setup, { nowMs, warn }: Context, renews: boolean): Promise<Outcome> {
+/** Writes all folders from the operator's record. */
+export async function derive(setup: Setup, { nowMs, warn }: Context, renews: boolean): Promise<Outcome> {
+  deriveAuthority(setup);
   const renewed = await authorityOf(setup).renewalIfDue(nowMs);
   if (renewed !== undefined) {
     replaceFile(operatorPath(setup, "ca.pem"), renewed);
