@@ -30,8 +30,10 @@ async function rescue(directory: string, options: ReportOptions): Promise<ExitCo
   printReport(options, { user: RESCUE_USER, password, host: addresses.host, port: addresses.respPort }, [
     `User ${RESCUE_USER} now has all permissions on every node. Set the passwords that you need, then delete the user:`,
     `  export REDISCLI_AUTH=${password}`,
-    `  ${redis} acl setuser default resetpass '>NEW-PASSWORD'`,
+    `  ${redis} acl users`,
+    `  ${redis} acl setuser USER resetpass '>NEW-PASSWORD'`,
     `  ${redis} acl deluser ${RESCUE_USER}`,
+    "If the folder of `sherd init` is lost, follow docs/guide/lost-setup.md instead.",
   ]);
   return EXIT.ok;
 }

@@ -1,3 +1,6 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { Worker } from "node:worker_threads";
 import { Command } from "commander";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { FakeServer, OK } from "../../../../client/src/testing/fake-server.ts";
@@ -9,6 +12,7 @@ import { addTlsOptions } from "../options/tls-options.ts";
 import { checkUnusedOptions } from "../options/unused-options.ts";
 import { runCli } from "../testing/run-cli.ts";
 import { resolveCluster, resolveSide } from "./address.ts";
+import { Seed } from "./seed.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
@@ -70,6 +74,31 @@ test("a node that is loading is skipped, but a write without a reply is not sent
   expect(await put("--url", listOf(loading, dying, spare))).toMatchObject({ code: 2 });
   expect(dying.commands.filter((command) => command.startsWith("SET"))).toHaveLength(1);
   expect(spare.commands).toEqual([]);
+});
+
+/** Returns a port that ignores new connections, as a dead host does, because its queue is full and nothing accepts. */
+async function silentPort(): Promise<number> {
+  const program = `const server = require("node:net").createServer().listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+    require("node:worker_threads").parentPort.postMessage(server.address().port);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+  });`;
+  const worker = new Worker(program, { eval: true, execArgv: [] });
+  const [port] = (await once(worker, "message")) as [number];
+  const queued = [connect(port, "127.0.0.1"), connect(port, "127.0.0.1")];
+  onTestFinished(async () => {
+    for (const socket of queued) socket.destroy();
+    await worker.terminate();
+  });
+  await Promise.all(queued.map((socket) => once(socket, "connect")));
+  return port;
+}
+
+test.runIf(process.platform === "linux")("a host that is gone is not asked while another one listens", async () => {
+  const [dead, live] = [await silentPort(), await serve()];
+  const asked = vi.spyOn(Seed.prototype, "resp");
+  onTestFinished(() => asked.mockRestore());
+  expect(await put("--url", `127.0.0.1:${dead},${listOf(live)}`)).toMatchObject({ code: 0 });
+  expect(asked.mock.contexts.map((seed) => (seed as Seed).address.port)).toEqual([live.port]);
 });
 
 test("a refused password goes to no second node, and is not shown even if the server repeats it", async () => {

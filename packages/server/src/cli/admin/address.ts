@@ -13,6 +13,7 @@ import {
   type TargetAddress,
 } from "../../remote/address.ts";
 import { CertificateFailure } from "../../remote/diagnosis.ts";
+import { firstListening } from "../../remote/first-listening.ts";
 import { type ClusterUrl, parseClusterUrl } from "../../remote/url.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import type { ConnectionOptions } from "../options/connection.ts";
@@ -114,8 +115,14 @@ function clusterAtUrl(url: ClusterUrl, options: ConnectionOptions, side?: Side):
   const access = accessOf({ ...inUrl, ...options }, side);
   const seeds = nodes.map((node) => new Seed(access.at(node), protocol));
   const only = seeds.length === 1 && protocol === "resp" ? seeds[0]?.address : undefined;
+  let ordering: Promise<void> | undefined;
+  const ask = async <T>(question: (seed: Seed) => Promise<T>): Promise<T> => {
+    ordering ??= moveDeadHostsBack(seeds);
+    await ordering;
+    return firstReply(seeds, question);
+  };
   const resp = async (): Promise<RespAddress> => ({
-    ...(only ?? (await firstReply(seeds, (seed) => seed.resp()))),
+    ...(only ?? (await ask((seed) => seed.resp()))),
     database,
   });
   return {
@@ -124,9 +131,16 @@ function clusterAtUrl(url: ClusterUrl, options: ConnectionOptions, side?: Side):
     resp,
     otherNodes: () => seeds.slice(1).map((seed) => async () => ({ ...(await seed.resp()), database })),
     target: async () =>
-      options.protocol === "grpc" ? firstReply(seeds, (seed) => seed.grpc()) : { ...(await resp()), protocol: "resp" },
-    status: (withUsage = false) => firstReply(seeds, (seed) => seed.status(withUsage)),
+      options.protocol === "grpc" ? ask((seed) => seed.grpc()) : { ...(await resp()), protocol: "resp" },
+    status: (withUsage = false) => ask((seed) => seed.status(withUsage)),
   };
+}
+
+/** A host that is gone refuses no connection, so asking it would take a whole timeout. */
+async function moveDeadHostsBack(seeds: Seed[]): Promise<void> {
+  if (seeds.length === 1) return;
+  const first = await firstListening(seeds.map(({ address }) => address));
+  seeds.push(...seeds.splice(0, first ?? 0));
 }
 
 /** Moves the node that replies to the front, so that a command that polls waits for a silent node only once. */
