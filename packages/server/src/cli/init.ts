@@ -103,10 +103,11 @@ function afterCreation({ setup, expiresAtMs }: Outcome, path: PathOf): string[] 
 }
 
 function afterRenewal({ setup, expiresAtMs }: Outcome, path: PathOf): string[] {
+  const hosts = setup.cluster.nodes.map(({ name }) => name).filter((name) => !setup.retired.includes(name));
   return [
     `Renewed all certificates in ${path()} until ${dayOf(expiresAtMs)}. The keys and passwords are unchanged.`,
     "Copy each folder to its hosts, and install it on one host at a time. New certificates need no restart.",
-    ...[...setup.cluster.nodes.map(({ name }) => name), ...setup.clients].map((name) => `  sudo ${name}/install`),
+    ...[...hosts, ...setup.clients].map((name) => `  sudo ${name}/install`),
   ];
 }
 

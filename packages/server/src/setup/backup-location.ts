@@ -75,7 +75,7 @@ export function parseBackupLocation(
   const hasKey = "AWS_ACCESS_KEY_ID" in variables;
   if (hasKey !== "AWS_SECRET_ACCESS_KEY" in variables)
     throw invalid("Set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither.");
-  const file = "backup.env in the first host's folder";
+  const file = "backup.env in the first two hosts' folders";
   if (!hasKey)
     warn(`AWS_ACCESS_KEY_ID is not set, so the archiver needs an instance role. If it has none, add a key to ${file}.`);
   if ("AWS_SESSION_TOKEN" in variables)

@@ -2,7 +2,7 @@
  * Derives the folders from the operator's record. Keys and the files that people edit are created only if they are
  * missing. All other files are rewritten.
  */
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, URL_VARIABLE } from "../daemon/client-variables.ts";
 import { type ClusterFileNode, formatClusterFile } from "../planning/cluster-file.ts";
@@ -11,6 +11,8 @@ import { type Authority, newKey, type Subject } from "./certificates.ts";
 import { clientComposeFile, hostComposeFile } from "./compose-file.ts";
 import { deployFile, INSTALLED, unitValue } from "./deploy-files.ts";
 import { envFile } from "./env-file.ts";
+import { LAST_CLUSTER_FILE } from "./founders.ts";
+import { archiversOf, hostsOf } from "./host-roles.ts";
 import { BACKUP_USER, OPERATOR, PROXY_USER } from "./names.ts";
 import { operatorEnv, urlOf } from "./operator-env.ts";
 import { operatorPath, passwordOf, type Setup } from "./operator-record.ts";
@@ -32,8 +34,10 @@ export async function writeFolders(setup: Setup, issuing: Issuing): Promise<void
   replaceFile(operatorPath(setup, "env"), operatorEnv(setup));
   privateFolder(operatorPath(setup, "bin"));
   replaceFile(operatorPath(setup, "bin", "redis-cli"), deployFile("init/redis-cli"), EXECUTABLE);
-  for (const node of setup.cluster.nodes) await writeHost(setup, node, issuing);
+  replaceFile(operatorPath(setup, LAST_CLUSTER_FILE), formatClusterFile(setup.cluster));
+  for (const node of hostsOf(setup)) await writeHost(setup, node, issuing);
   for (const client of setup.clients) await writeClient(setup, client, issuing);
+  for (const name of setup.retired) rmSync(join(setup.directory, name), { recursive: true, force: true });
 }
 
 async function writeKeyPair(stem: string, subject: Subject, { authority, nowMs, renews }: Issuing): Promise<void> {
@@ -51,9 +55,10 @@ async function writeHost(setup: Setup, { name, host, joined }: ClusterFileNode, 
   keepOrCreate(join(folder, "sherd.yaml"), () => settingsOf(name));
   replaceFile(join(folder, "cluster.json"), formatClusterFile(setup.cluster));
   replaceFile(join(folder, "users.acl"), readSetupFile(operatorPath(setup, "users.acl")));
-  const archive = name === setup.archiver ? setup.backup.location : undefined;
+  const archive = archiversOf(setup).includes(name) ? setup.backup.location : undefined;
   if (archive !== undefined) {
     await writeKeyPair(join(folder, BACKUP_USER), { name: BACKUP_USER }, issuing);
+    inheritArchiverEnv(setup, folder);
     // The empty options replace those of the unit, which use the node's certificate.
     const variables = { [ARCHIVE_VARIABLE]: archive, SHERD_BACKUP_OPTIONS: "", ...setup.backup.variables };
     writeServiceEnv(setup, folder, BACKUP_USER, variables);
@@ -71,6 +76,14 @@ async function writeHost(setup: Setup, { name, host, joined }: ClusterFileNode, 
       archive_directory: archive === undefined || isBucket(archive) ? "" : archive,
     },
   );
+}
+
+/** A new archiver needs what the operator has added to the file of an earlier one, such as the key of the bucket. */
+function inheritArchiverEnv(setup: Setup, folder: string): void {
+  const file = `${BACKUP_USER}.env`;
+  const earlier = [...archiversOf(setup), ...setup.retired].map((name) => join(setup.directory, name, file));
+  const source = earlier.find((path) => existsSync(path));
+  if (source !== undefined) keepOrCreate(join(folder, file), () => readSetupFile(source));
 }
 
 function settingsOf(name: string): string {

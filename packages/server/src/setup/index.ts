@@ -9,8 +9,10 @@
  *
  * It connects to nothing, and changes no host. The script `deploy/init/install` installs a folder.
  */
-export { parseBackupLocation } from "./backup-location.ts";
+export { isBucket, parseBackupLocation } from "./backup-location.ts";
 export { shellWord } from "./env-file.ts";
+export { recordRemoval, recordReplacement, withHostAt, withoutHost } from "./host-changes.ts";
+export { archiversOf, hostsOf } from "./host-roles.ts";
 export { parseHosts } from "./hosts.ts";
 export { OPERATOR } from "./names.ts";
 export {
@@ -24,5 +26,5 @@ export {
   writing,
 } from "./operations.ts";
 export { urlOf } from "./operator-env.ts";
-export { operatorPath, passwordOf, readRecord, type Setup } from "./operator-record.ts";
+export { operatorPath, passwordOf, readRecord, recordCluster, type Setup } from "./operator-record.ts";
 export { addStamp, hasStamp } from "./stamps.ts";

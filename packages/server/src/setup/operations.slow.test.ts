@@ -30,7 +30,7 @@ const BACKUP = {
   variables: { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: SECRET, AWS_REGION: "eu-west-1" },
 };
 const [SERVER, CLIENT] = ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"];
-const PAIRS = ["a/node", "b/node", "1e3/node", "a/backup", "app/proxy", "operator/operator"];
+const PAIRS = ["a/node", "b/node", "1e3/node", "a/backup", "b/backup", "app/proxy", "operator/operator"];
 
 const has = (program: string): boolean => spawnSync("sh", ["-c", `command -v ${program}`]).status === 0;
 
@@ -89,8 +89,8 @@ describe("a new setup", () => {
     expect(others("operator/passwords/operator")).toEqual([]);
     expect(others("operator/passwords/app")).toEqual(["app/app.env"]);
     expect(others("operator/passwords/proxy")).toEqual(["app/proxy.env"]);
-    expect(others("operator/passwords/backup")).toEqual(["a/backup.env"]);
-    expect(holders(SECRET)).toEqual(["a/backup.env", "operator/env"]);
+    expect(others("operator/passwords/backup")).toEqual(["a/backup.env", "b/backup.env"]);
+    expect(holders(SECRET)).toEqual(["a/backup.env", "b/backup.env", "operator/env"]);
     for (const stem of PAIRS) expect(others(`${stem}.key`)).toEqual([]);
   });
 
@@ -241,7 +241,7 @@ describe("a renewal", () => {
 
   test.for([
     ["operator", ["operator/users.acl"]],
-    ["backup", ["operator/users.acl", "a/backup.env"]],
+    ["backup", ["operator/users.acl", "a/backup.env", "b/backup.env"]],
     ["proxy", ["operator/users.acl", "app/proxy.env", "billing/proxy.env"]],
     ["app", ["operator/users.acl", "app/app.env", "app/user.acl"]],
     ["billing", ["billing/app.env", "billing/user.acl"]],
@@ -293,7 +293,14 @@ describe("a renewal", () => {
     rmSync(path("app/app.env"));
     await renewSetup(context);
     const differing = changed(before, files()).filter((name) => !saved.includes(name));
-    expect(differing).toEqual(["1e3/node.pem", "a/backup.pem", "a/node.pem", "app/proxy.pem", "b/node.pem"]);
+    expect(differing).toEqual([
+      "1e3/node.pem",
+      "a/backup.pem",
+      "a/node.pem",
+      "app/proxy.pem",
+      "b/backup.pem",
+      "b/node.pem",
+    ]);
     const password = before["operator/passwords/operator"]?.trim();
     expect(variablesAfter("sh", path("operator/env"))["SHERD_PASSWORD"]).toBe(password);
   });
@@ -329,6 +336,7 @@ describe("an addition", () => {
     expect(changed(before, after).filter((name) => !/^d\/|cluster.json$/.test(name))).toEqual([
       "a/backup.env",
       "app/proxy.env",
+      "b/backup.env",
       "operator/env",
     ]);
     expect(readClusterFile(path("d/cluster.json")).nodes.at(-1)).toMatchObject({ name: "d", joined: true });

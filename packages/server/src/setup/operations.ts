@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
-import { checkClusterFile } from "../planning/cluster-file.ts";
+import { type ClusterFileNode, checkClusterFile } from "../planning/cluster-file.ts";
 import { layOutNodes, type NamedHost, withAssignment } from "../planning/host-layout.ts";
 import { defaultShards } from "../planning/preset.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
@@ -12,6 +12,8 @@ import type { BackupLocation } from "./backup-location.ts";
 import { deriveAuthority } from "./ca-rotation.ts";
 import { CERTIFICATE_MS } from "./certificates.ts";
 import { writeFolders } from "./folders.ts";
+import { withoutClashes } from "./host-changes.ts";
+import { hostsOf } from "./host-roles.ts";
 import { checkHosts, isLoopbackHost } from "./hosts.ts";
 import { checkNewName, FIRST_CLIENT, invalid, OPERATOR, RESERVED_USERS } from "./names.ts";
 import {
@@ -95,7 +97,7 @@ export function createSetup(context: Context, hosts: readonly NamedHost[], backu
     const shards = defaultShards("redis", nodes.length, replicas);
     const file = { cluster: randomBytes(20).toString("hex"), begun: true, preset: "redis", shards, replicas, nodes };
     const cluster = withAssignment(checkClusterFile(file, "The cluster"));
-    const setup = { directory, cluster, backup, archiver: names[0] as string, clients: [FIRST_CLIENT] };
+    const setup = { directory, cluster, backup, archiver: names[0] as string, retired: [], clients: [FIRST_CLIENT] };
     prepareDirectory(directory);
     if (replicas < REPLICAS_DEFAULT) warn("With fewer than three hosts, the cluster stops when any of them fails.");
     if (hosts.some(({ host }) => isLoopbackHost(host)))
@@ -118,20 +120,26 @@ export function renewSetup(context: Context): Promise<Outcome> {
 }
 
 /** A host's folder stays behind if a new cluster file leaves the host out, as after the loss of all nodes. */
-function formerHosts({ directory, cluster }: Setup): string[] {
-  const isListed = (name: string): boolean => cluster.nodes.some((node) => node.name === name);
+function formerHosts({ directory, cluster, retired }: Setup): string[] {
+  const isListed = (name: string): boolean =>
+    retired.includes(name) || cluster.nodes.some((node) => node.name === name);
   return readdirSync(directory).filter((name) => !isListed(name) && existsSync(join(directory, name, "node.key")));
 }
 
 function takenNames(setup: Setup): string[] {
-  return [...setup.cluster.nodes.map(({ name }) => name), ...setup.clients, ...readdirSync(setup.directory)];
+  return [
+    ...hostsOf(setup).map(({ name }) => name),
+    ...setup.retired,
+    ...setup.clients,
+    ...readdirSync(setup.directory),
+  ];
 }
 
 /** Adding the same host again completes its folder. */
 export function addHost(context: Context, added: NamedHost): Promise<Outcome> {
   return writing(context.directory, async () => {
     const before = readRecord(context.directory);
-    const existing = before.cluster.nodes;
+    const existing = hostsOf(before);
     const isRepeated = existing.some(({ name, host, joined }) => name === added.name && host === added.host && joined);
     if (isRepeated) return derive(before, context, false);
     const isFormer = formerHosts(before).includes(added.name);
@@ -139,7 +147,8 @@ export function addHost(context: Context, added: NamedHost): Promise<Outcome> {
     checkHosts([...existing, added], "--add-host");
     // A host must not be recorded unless its certificate can be issued.
     authorityOf(before);
-    const nodes = [...existing, { ...layOutNodes(existing, [added], {}).at(-1), joined: true }];
+    const line = { ...(layOutNodes(existing, [added], {}).at(-1) as ClusterFileNode), joined: true } as const;
+    const nodes = withoutClashes([...before.cluster.nodes, line], before.retired);
     const setup = { ...before, cluster: checkClusterFile({ ...before.cluster, nodes }, "The cluster") };
     // Its certificate may be old, or for another address.
     if (isFormer) rmSync(join(before.directory, added.name, "node.pem"), { force: true });

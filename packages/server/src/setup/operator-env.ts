@@ -3,11 +3,14 @@ import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, URL_VARIABLE } from "../daemon/clie
 import { socketText } from "../daemon/ports.ts";
 import { CREDENTIAL_VARIABLES, STORAGE_VARIABLES } from "./backup-location.ts";
 import { shellWord } from "./env-file.ts";
+import { hostsOf } from "./host-roles.ts";
 import { OPERATOR } from "./names.ts";
 import { operatorPath, type Setup } from "./operator-record.ts";
 
-export const urlOf = ({ cluster }: Setup): string =>
-  `rediss://${cluster.nodes.map(({ host, respPort }) => socketText(host, respPort)).join(",")}`;
+export const urlOf = (setup: Setup): string =>
+  `rediss://${hostsOf(setup)
+    .map(({ host, respPort }) => socketText(host, respPort))
+    .join(",")}`;
 
 /** The script keeps a copy of each storage variable that it sets, under a name with this prefix. */
 const COPY = "sherd_set_";

@@ -15,6 +15,8 @@ import { YamlText } from "../planning/yaml-text.ts";
 import { type BackupLocation, locationProblem, STORAGE_VARIABLES } from "./backup-location.ts";
 import { Authority, newAuthority, newKey, type PemFile } from "./certificates.ts";
 import { fitsEnvFile } from "./env-file.ts";
+import { checkFounders } from "./founders.ts";
+import { hostsOf } from "./host-roles.ts";
 import { BACKUP_USER, checkNewName, invalid, OPERATOR, PROXY_USER } from "./names.ts";
 import { keepOrCreate, privateFolder, readSetupFile, replaceFile } from "./private-files.ts";
 import { aclLine, NO_DEFAULT_USER, newPassword } from "./users.ts";
@@ -24,8 +26,10 @@ export interface Setup {
   readonly directory: string;
   readonly cluster: ClusterFile;
   readonly backup: BackupLocation;
-  /** The node on whose host the archiver runs. */
+  /** The node on whose host the first archiver runs (see `archiversOf`). */
   readonly archiver: string;
+  /** The hosts that have left this cluster (see `hostsOf`). */
+  readonly retired: readonly string[];
   readonly clients: readonly string[];
 }
 
@@ -47,14 +51,18 @@ const recordSchema = z.strictObject({
     ),
   }),
   archiver: nameSchema,
+  // A new cluster, as after the loss of all nodes, may use the names again.
+  retired: z.strictObject({ cluster: z.string(), hosts: z.array(nameSchema) }).optional(),
   clients: z.array(nameSchema).max(CLIENTS_MAX),
 });
 
 export const operatorPath = ({ directory }: Pick<Setup, "directory">, ...names: string[]): string =>
   join(directory, OPERATOR, ...names);
 
-const recordText = ({ backup, archiver, clients }: Setup): string =>
-  `${JSON.stringify({ backup, archiver, clients }, undefined, 2)}\n`;
+function recordText({ backup, archiver, clients, cluster: { cluster }, retired: hosts }: Setup): string {
+  const retired = hosts.length === 0 ? undefined : { cluster, hosts };
+  return `${JSON.stringify({ backup, archiver, clients, retired }, undefined, 2)}\n`;
+}
 const passwordLine = (): string => `${newPassword()}\n`;
 const pemFile = (path: string): PemFile => ({ path, text: readSetupFile(path) });
 
@@ -95,15 +103,21 @@ export function readRecord(directory: string): Setup {
   const { data, error } = recordSchema.safeParse(json.document.toJS());
   if (error !== undefined) throw invalid(`${path}: ${describeIssues(error)}.`);
   const cluster = readClusterFile(operatorPath({ directory }, "cluster.json"));
-  const nodes = cluster.nodes.map(({ name }) => name);
+  checkFounders(directory, cluster);
+  const retired = data.retired?.cluster === cluster.cluster ? data.retired.hosts : [];
+  const nodes = hostsOf({ cluster, retired }).map(({ name }) => name);
   if (!nodes.includes(data.archiver)) throw invalid(`${path}: the archiver must be one of ${nodes.join(", ")}.`);
-  const names = [OPERATOR, ...nodes, ...data.clients];
+  const names = [OPERATOR, ...nodes, ...retired, ...data.clients];
   for (const [at, name] of names.entries()) checkNewName(name, names.slice(0, at), path);
-  return { directory, cluster: { ...cluster, begun: true }, ...data };
+  return { directory, cluster: { ...cluster, begun: true }, ...data, retired };
 }
 
 export function recordCluster(setup: Setup): void {
   replaceFile(operatorPath(setup, "cluster.json"), formatClusterFile(setup.cluster));
+}
+
+export function recordHosts(setup: Setup): void {
+  replaceFile(operatorPath(setup, RECORD), recordText(setup));
 }
 
 /** Gives the client a password, and then stores the setup, which lists that client. */

@@ -1,5 +1,6 @@
 /** Finds the files that disagree with the operator's passwords. People may edit them, so they are never rewritten. */
 import { join } from "node:path";
+import { archiversOf } from "./host-roles.ts";
 import { BACKUP_USER, FIRST_CLIENT, OPERATOR, PROXY_USER } from "./names.ts";
 import { operatorPath, passwordOf, type Setup } from "./operator-record.ts";
 import { readSetupFile } from "./private-files.ts";
@@ -7,11 +8,11 @@ import { hashOf } from "./users.ts";
 
 /** Lists each file that has a password or its hash, with the password's user. */
 function filesWithPasswords(setup: Setup): (readonly [path: string, user: string])[] {
-  const { directory, archiver, clients } = setup;
+  const { directory, clients } = setup;
   const seeded = [OPERATOR, BACKUP_USER, PROXY_USER, ...clients.filter((client) => client === FIRST_CLIENT)];
   return [
     ...seeded.map((user) => [operatorPath(setup, "users.acl"), user] as const),
-    [join(directory, archiver, `${BACKUP_USER}.env`), BACKUP_USER],
+    ...archiversOf(setup).map((host) => [join(directory, host, `${BACKUP_USER}.env`), BACKUP_USER] as const),
     ...clients.flatMap((client) => [
       [join(directory, client, `${PROXY_USER}.env`), PROXY_USER] as const,
       [join(directory, client, "app.env"), client] as const,

@@ -1,0 +1,130 @@
+/** `sherd setup remove-host` and `replace-host`. */
+import type { Command } from "commander";
+import { SherdError } from "../../core/base/index.ts";
+import type { Setup } from "../../setup/index.ts";
+import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
+import { Refusal } from "../admin/outcome.ts";
+import { changeMembership } from "../cluster/members.ts";
+import { addSetupOptions, type Change, type OpenSetup, runSetupStep, type SetupOptions } from "./step.ts";
+
+export function registerHosts(setup: Command): void {
+  addSetupOptions(setup.command("replace-host"))
+    .description("let a new host take the place of one that is gone for good")
+    .argument("<name=host>", "the name of the lost host, and the address of the new one, which may be the same")
+    .action((text: string, options: SetupOptions) => runSetupStep(options, (open) => replacement(open, text)));
+  addSetupOptions(setup.command("remove-host"))
+    .description("move a host's replicas and archiver to the other hosts, and retire it")
+    .argument("<name>", "the name of the host, which may be running or gone")
+    .action((name: string, options: SetupOptions) => runSetupStep(options, (open) => removal(open, name)));
+}
+
+const refusal = (why: string): Refusal => new Refusal(`Nothing was changed: ${why}`);
+const namesOf = (nodes: readonly { readonly name: string }[]): string => nodes.map(({ name }) => name).join(", ");
+
+/** The data of a group without a leader may exist only on the host that is to be given up. */
+function checkQuorums(status: ClusterStatus): void {
+  if (allGroupsOf(status).every(({ leader }) => leader !== undefined)) return;
+  throw refusal(
+    "a shard or the cluster map has no leader. Start the hosts that still have their data, and repeat this command. If a quorum is lost for good, first follow docs/guide/runbook.md, Recovering from a lost quorum.",
+  );
+}
+
+function checkRemovable({ status, command, path }: OpenSetup, node: NodeSummary): void {
+  checkQuorums(status);
+  const others = status.nodes.filter((other) => other !== node && other.leaving === undefined);
+  const { replicas } = status.replication;
+  if (others.length < replicas) {
+    const replace = node.isRunning ? "" : `, or run \`${command("replace-host", `${node.name}=ADDRESS`)}\``;
+    throw refusal(
+      `without ${node.name}, too few hosts would remain for ${replicas} replicas. First add one with \`sherd init ${path()} --add-host\` and install it${replace}.`,
+    );
+  }
+  const down = others.filter(({ isRunning }) => !isRunning);
+  if (node.isRunning && down.length > 0)
+    throw refusal(
+      `the cluster needs ${node.name} while other hosts are down. First start, replace or remove ${namesOf(down)}.`,
+    );
+}
+
+function removal(open: OpenSetup, name: string): Change {
+  const { folders, status, setup: before } = open;
+  const after = folders.withoutHost(before, name);
+  const node = status.nodes.find((one) => one.name === name);
+  const mustRemove = node !== undefined && node.leaving !== "removing";
+  if (mustRemove) checkRemovable(open, node);
+  return {
+    // The folder must not retire a host that the cluster refuses to remove, and has no new secret to keep.
+    record: () => {},
+    async apply() {
+      if (mustRemove) await changeMembership(open.client, ["REMOVE-NODE", name]);
+      folders.recordRemoval(after);
+    },
+    report(setup) {
+      const lines = [`${name} is retired, and its replicas move to the other hosts.`, ...nextSteps(open, setup)];
+      if (node?.isRunning === true)
+        lines.push(
+          `Leave ${name} running until \`sherd wait --ready\` has returned. Then shut it down, and erase its disk.`,
+        );
+      return { ...fieldsOf(open, setup, name), lines };
+    },
+  };
+}
+
+function replacement(open: OpenSetup, text: string): Change {
+  const { folders, status, command, path } = open;
+  const [wanted, ...more] = folders.parseHosts(text, "replace-host");
+  if (wanted === undefined || more.length > 0 || !text.includes("="))
+    throw new SherdError("SHERD_CONFIG_INVALID", "replace-host takes one NAME=HOST, such as a=10.0.0.4.");
+  const { name, host } = wanted;
+  const after = folders.withHostAt(open.setup, wanted);
+  const node = status.nodes.find((one) => one.name === name);
+  const otherwise = `Run \`sherd init ${path()} --add-host\` with another name, install that host, and then run \`${command("remove-host", name)}\`.`;
+  if (node === undefined || node.leaving === "removing")
+    throw refusal(`${name} is not a member that can be replaced. ${otherwise}`);
+  const isDone = node.state !== "unreachable" && node.addresses.host === host;
+  if (node.isRunning && !isDone)
+    throw refusal(
+      `${name} is running, or was a few seconds ago. To move a running host, add the new one first. ${otherwise}`,
+    );
+  if (!isDone) checkQuorums(status);
+  return {
+    record: () => {},
+    async apply() {
+      if (isDone) return folders.recordCluster(after);
+      await changeMembership(open.client, ["REPLACE-NODE", name]);
+      folders.recordReplacement(after, name);
+    },
+    report(setup) {
+      const first = isDone
+        ? `${name} already runs on ${host}.`
+        : `${name} can now rejoin from ${host}, with an empty disk.`;
+      return { ...fieldsOf(open, setup, name), lines: [first, ...nextSteps(open, setup, name)] };
+    },
+  };
+}
+
+function fieldsOf({ folders }: OpenSetup, setup: Setup, host: string): { ok: true; [field: string]: unknown } {
+  const hosts = folders.hostsOf(setup).map(({ name }) => name);
+  return { ok: true, host, hosts, retired: setup.retired, archivers: folders.archiversOf(setup) };
+}
+
+/** A successor comes first, so that the cluster has all its replicas before any service restarts. */
+function nextSteps({ folders, path, setup: before }: OpenSetup, setup: Setup, successor?: string): string[] {
+  const hosts = folders
+    .hostsOf(setup)
+    .toSorted((one, other) => Number(other.name === successor) - Number(one.name === successor));
+  const { archiver, backup } = setup;
+  const needsStorage = !folders.isBucket(backup.location) && (archiver !== before.archiver || archiver === successor);
+  return [
+    ...(needsStorage
+      ? [
+          `The backup will run on ${archiver}. First mount its storage there at ${backup.location}, and on no other host.`,
+        ]
+      : []),
+    "Read the new addresses here:",
+    `  . ${path("operator", "env")}`,
+    "Copy each folder to its hosts, and install them in this order. Run `sherd wait --ready` after each.",
+    ...hosts.map(({ name, host }) => `  sudo ${name}/install    # on ${host}`),
+    ...setup.clients.map((name) => `  sudo ${name}/install`),
+  ];
+}
