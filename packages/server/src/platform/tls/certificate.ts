@@ -12,7 +12,16 @@ import {
   notAfterMsOf,
   subjectOf,
 } from "./chain.ts";
-import { authoritiesFlaw, CLIENT_AUTH, lapseIn, lastRootOf, missingRootOf, SERVER_AUTH, usagesOf } from "./flaws.ts";
+import {
+  authoritiesFlaw,
+  CLIENT_AUTH,
+  lapseError,
+  lapseIn,
+  lastRootOf,
+  missingRootOf,
+  SERVER_AUTH,
+  usagesOf,
+} from "./flaws.ts";
 import { TLS_FILE_BYTES_MAX } from "./limits.ts";
 import { certificatesIn, parsed, pemOf, unusable } from "./pem.ts";
 import { trialHandshake } from "./trial-handshake.ts";
@@ -74,8 +83,8 @@ export async function readCertificate(files: TlsFiles, use: CertificateUse, nowM
   if (!leaf.x509.checkPrivateKey(privateKey)) {
     throw unusable(files.key, `it is not the key of the certificate in ${files.cert}`);
   }
-  const lapse = lapseOf(leaf, nowMs);
-  if (lapse !== undefined) throw unusable(files.cert, `the certificate ${lapse}`);
+  const lapse = lapseError(leaf, nowMs, "the certificate");
+  if (lapse !== undefined) throw lapse;
   checkUsage(files.cert, leaf.x509, use);
   const options: SecureContextOptions = { cert, key, minVersion: "TLSv1.2", ...(ca !== undefined && { ca: ca.pem }) };
   const context = parsed(files.cert, () => createSecureContext(options));

@@ -1,7 +1,16 @@
 /** Explains why well-formed files would fail in a handshake. Each function returns undefined if it finds nothing. */
 import type { X509Certificate } from "node:crypto";
 import type { SherdError } from "../../core/base/index.ts";
-import { type Chain, type FiledCertificate, isRoot, lapseOf, latestFirst, subjectOf, topOf } from "./chain.ts";
+import {
+  type Chain,
+  type FiledCertificate,
+  isRoot,
+  lapseOf,
+  latestFirst,
+  notAfterMsOf,
+  subjectOf,
+  topOf,
+} from "./chain.ts";
 import { certificatesIn, unusable } from "./pem.ts";
 
 /** The OIDs of extended key usages. */
@@ -14,10 +23,19 @@ export const usagesOf = (certificate: X509Certificate): readonly string[] | unde
 
 export function lapseIn(chain: Chain, nowMs: number): SherdError | undefined {
   for (const one of chain) {
-    const lapse = lapseOf(one, nowMs);
-    if (lapse !== undefined) return unusable(one.file, `the certificate "${subjectOf(one)}" ${lapse}`);
+    const error = lapseError(one, nowMs, `the certificate "${subjectOf(one)}"`);
+    if (error !== undefined) return error;
   }
   return undefined;
+}
+
+/** If time can cure the lapse, the error's cause has OpenSSL's code for that. */
+export function lapseError(certificate: FiledCertificate, nowMs: number, what: string): SherdError | undefined {
+  const lapse = lapseOf(certificate, nowMs);
+  if (lapse === undefined) return undefined;
+  if (notAfterMsOf(certificate) <= nowMs) return unusable(certificate.file, `${what} ${lapse}`);
+  const cause = Object.assign(new Error("certificate is not yet valid"), { code: "CERT_NOT_YET_VALID" });
+  return unusable(certificate.file, `${what} ${lapse}. If that time has passed, this host's clock is behind`, cause);
 }
 
 /** The chain must end in the CA file. */
