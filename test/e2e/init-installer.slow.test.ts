@@ -5,20 +5,24 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
 import { addClient, addHost, createSetup, parseHosts, renewSetup } from "../../packages/server/src/setup/index.ts";
+import { deployText } from "../harness/deployments.ts";
 import { FakeHost } from "../harness/fake-host.ts";
 
 /** As a node does, it creates its store, or removes its permit and exits some time later if the cluster refuses it. */
 const SHERD = `#!/bin/sh
 if [ "$1" = --version ] || [ -n "\${FAKE_EXIT-}" ]; then exit; fi
+printf '%s|' "$@" >>"\${FAKE_ARGUMENTS:-/dev/null}"
 if [ "$1" = node ]; then
   data=\${3%/etc/sherd/sherd.yaml}/var/lib/sherd
   if [ -n "\${FAKE_REFUSED-}" ]; then /bin/sleep 1 && rm "$data"/new-cluster-* && exit 3; fi
@@ -26,6 +30,8 @@ if [ "$1" = node ]; then
 fi
 exec /bin/sleep 300
 `;
+
+const WAIT = { timeout: 60_000 };
 
 async function prepare() {
   const top = mkdtempSync(join(tmpdir(), "sherd-installer-"));
@@ -86,6 +92,69 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
     expect(dropIn).toContain(`ExecStart=\nExecStart="${top}/sherd program" backup \${SHERD_ARCHIVE} --follow`);
     expect(dropIn).toContain(`ReadWritePaths="${host.path("srv/my backups")}"`);
     expect(statSync(host.path("srv/my backups")).mode & 0o777).toBe(0o700);
+  });
+
+  test("names the current revision of a snap", async () => {
+    const { host, folder } = await prepare();
+    const revision = host.path("snap/node/11560/bin/node");
+    mkdirSync(dirname(revision), { recursive: true });
+    writeFileSync(revision, `#!/bin/sh\necho '${revision}'\n`, { mode: 0o700 });
+    symlinkSync("11560", host.path("snap/node/current"));
+    symlinkSync(revision, host.path("bin/node"));
+    expect(await host.install(folder("app"))).toMatchObject({ code: 0 });
+    const dropIn = host.read("etc/systemd/system/sherd-proxy.service.d/init.conf");
+    expect(dropIn).toContain(`"PATH=${host.path("snap/node/current/bin")}:`);
+  });
+
+  test.for(["systemd", "compose"])("follows edits of the archive and of the options, with %s", async (supervisor) => {
+    const flags = supervisor === "compose" ? ["--compose"] : [];
+    const { host, folder } = await prepare();
+    const variables = { FAKE_ARGUMENTS: host.path("arguments") };
+    const expectArguments = (text: string) => expect.poll(() => host.read("arguments"), WAIT).toContain(text);
+    const access = (): string =>
+      host.read(
+        flags.length > 0 ? "etc/sherd/archive-mount.yaml" : "etc/systemd/system/sherd-archive.service.d/init.conf",
+      );
+    const first = ["--new-cluster", ...flags];
+    appendFileSync(folder("a", "backup.env"), "SHERD_ARCHIVE='/srv/moved'\nSHERD_BACKUP_OPTIONS='--keep-days 30'\n");
+    expect(await host.install(folder("a"), first, variables)).toMatchObject({ code: 0 });
+    await expectArguments(`backup|${host.path("srv/moved")}|--follow|--keep-days|7|--users|--keep-days|30|`);
+    expect(access()).toContain(host.path("srv/moved"));
+
+    appendFileSync(host.path("etc/sherd/backup.env"), "SHERD_ARCHIVE=s3://bucket/path\n");
+    expect(await host.install(folder("a"), first, variables)).toMatchObject({ code: 0, started: ["sherd-archive"] });
+    await expectArguments("backup|s3://bucket/path|");
+    expect(access()).not.toMatch(/srv|bucket/);
+
+    appendFileSync(folder("app", "proxy.env"), "SHERD_PROXY_OPTIONS='--max-clients 5'\n");
+    expect(await host.install(folder("app"), flags, variables)).toMatchObject({ code: 0 });
+    await expectArguments("proxy|--max-clients|5|");
+  });
+
+  test("has Compose projects that deploy/compose.yaml does not share", async () => {
+    const { folder } = await prepare();
+    const texts = [
+      deployText("compose.yaml"),
+      ...["a", "app"].map((name) => readFileSync(folder(name, "compose.yaml"), "utf8")),
+    ];
+    expect(new Set(texts.map((text) => (parse(text) as { name: string }).name)).size).toBe(3);
+  });
+
+  test("creates the user before it asks to give it an existing archive", async () => {
+    const { host, folder } = await prepare();
+    mkdirSync(host.path("srv/my backups/earlier"), { recursive: true });
+    const stubs = {
+      id: `case $1 in -[ug]) echo 0 ;; *) [ -e '${host.path("user")}' ] ;; esac`,
+      useradd: `: >'${host.path("user")}'`,
+      test: `[ -e '${host.path("given")}' ]`,
+    };
+    for (const [name, body] of Object.entries(stubs))
+      writeFileSync(host.path(`bin/${name}`), `#!/bin/sh\n${body}\n`, { mode: 0o700 });
+    const { code, output } = await host.install(folder("a"), ["--new-cluster"]);
+    expect([code, existsSync(host.path("user")), existsSync(host.path("etc/sherd"))]).toEqual([1, true, false]);
+    expect(output).toContain(`sudo chown -R sherd: '${host.path("srv/my backups")}/'`);
+    writeFileSync(host.path("given"), "");
+    expect(await host.install(folder("a"), ["--new-cluster"])).toMatchObject({ code: 0 });
   });
 
   test.for([
@@ -151,6 +220,11 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
     { says: "unknown argument --new-cluster", folder: "app", args: ["--new-cluster"] },
     { says: "systemd does not run", before: ({ host }) => rmSync(host.path("run/systemd"), { recursive: true }) },
     { says: "node.key is missing", before: ({ folder }) => rmSync(folder("b", "node.key")) },
+    {
+      says: "must be s3://BUCKET/PATH, or an absolute directory",
+      before: ({ folder }) => appendFileSync(folder("a", "backup.env"), "SHERD_ARCHIVE=backups\n"),
+      folder: "a",
+    },
     { says: "runs the node b", before: installB, folder: "c" },
     { says: "was installed with systemd", before: installB, args: ["--compose"] },
     {

@@ -25,9 +25,9 @@ function ofUnit() {
 
 async function ofCompose(path) {
   const { parse } = await import("yaml");
-  const { command, env_file: files = [] } = parse(textOf(path)).services[service];
-  const words = command.map((word) => `'${word}'`).join(" ");
-  return { files: files.map((name) => join(dirname(path), name)), command: `sherd ${words} $SHERD_PROXY_OPTIONS` };
+  const { entrypoint, env_file: files = [] } = parse(textOf(path)).services[service];
+  const command = entrypoint.map((word) => `'${word.replaceAll("$$", "$")}'`).join(" ");
+  return { files: files.map((name) => join(dirname(path), name)), command };
 }
 
 async function start({ files, command }, restarts) {

@@ -1,18 +1,24 @@
 /** The Compose files of the folders. Their commands and limits come from the units, so both supervisors agree. */
 import { stringify } from "yaml";
-import { isBucket } from "./backup-location.ts";
 import { INSTALLED, unitValue } from "./deploy-files.ts";
 
 const mount = (path: string): object => ({ type: "bind", source: path, target: path });
 
-/** As in systemd, `${NAME}` is one argument. The variables for further options, `$NAME`, are left out. */
-function service(unit: string, variables: Readonly<Record<string, string>>, directories: readonly string[]): object {
-  const [, ...words] = unitValue(unit, "ExecStart").split(" ");
+/**
+ * Compose does not put the variables of `env_file` into a command, so a shell in the container does. As in systemd,
+ * `${NAME}` is one argument, and `$NAME` is split into words. Compose turns `$$` into `$`.
+ */
+function entrypointOf(unit: string): string[] {
+  const command = unitValue(unit, "ExecStart").replaceAll(/\$\{(\w+)\}/g, (_, name: string) => `"\${${name}:?}"`);
+  return ["sh", "-fc", `exec ${command.replaceAll("$", () => "$$")}`];
+}
+
+function service(unit: string, directories: readonly string[]): object {
   return {
     image: "sherd",
     // An image of this name in a public registry would be somebody else's.
     pull_policy: "never",
-    command: words.filter((word) => !/^\$\w/.test(word)).map((word) => variables[word] ?? word),
+    entrypoint: entrypointOf(unit),
     // `install` writes the ids of the host's user `sherd` into the file `.env`.
     user: "${SERVICE_USER:?}",
     working_dir: "/",
@@ -32,21 +38,24 @@ const limitsOf = (unit: string): object => ({
 const format = (name: string, services: object): string =>
   stringify({ name, services }, { aliasDuplicateObjects: false, lineWidth: 0 });
 
-/** `archive` is the location of the backup, if the archiver runs on this host. */
-export function hostComposeFile(archive: string | undefined): string {
+/** deploy/compose.yaml has the name `sherd`. Compose would take the containers of both files for one project. */
+const HOST_PROJECT = "sherd-host";
+
+export function hostComposeFile(hasArchiver: boolean): string {
   const data = `/var/lib/${unitValue("sherd.service", "StateDirectory")}`;
-  const node = { ...service("sherd.service", {}, [data]), ...limitsOf("sherd.service") };
-  if (archive === undefined) return format("sherd", { sherd: node });
-  const archiver = service(
-    "sherd-archive.service",
-    { "${SHERD_ARCHIVE}": archive },
-    isBucket(archive) ? [] : [archive],
-  );
-  return format("sherd", { sherd: node, "sherd-archive": { ...archiver, env_file: ["backup.env"] } });
+  const node = { ...service("sherd.service", [data]), ...limitsOf("sherd.service") };
+  if (!hasArchiver) return format(HOST_PROJECT, { sherd: node });
+  const archiver = {
+    ...service("sherd-archive.service", []),
+    env_file: ["backup.env"],
+    // `install` writes this file, which mounts the directory that SHERD_ARCHIVE names.
+    extends: { file: "archive-mount.yaml", service: "sherd-archive" },
+  };
+  return format(HOST_PROJECT, { sherd: node, "sherd-archive": archiver });
 }
 
 export function clientComposeFile(): string {
   const unit = "sherd-proxy.service";
-  const proxy = { ...service(unit, {}, []), ...limitsOf(unit), env_file: ["proxy.env"] };
+  const proxy = { ...service(unit, []), ...limitsOf(unit), env_file: ["proxy.env"] };
   return format("sherd-proxy", { "sherd-proxy": proxy });
 }

@@ -6,7 +6,6 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, URL_VARIABLE } from "../daemon/client-variables.ts";
 import { type ClusterFileNode, formatClusterFile } from "../planning/cluster-file.ts";
-import { isBucket } from "./backup-location.ts";
 import { type Authority, newKey, type Subject } from "./certificates.ts";
 import { clientComposeFile, hostComposeFile } from "./compose-file.ts";
 import { deployFile, INSTALLED, unitValue } from "./deploy-files.ts";
@@ -63,7 +62,7 @@ async function writeHost(setup: Setup, { name, host, joined }: ClusterFileNode, 
     const variables = { [ARCHIVE_VARIABLE]: archive, SHERD_BACKUP_OPTIONS: "", ...setup.backup.variables };
     writeServiceEnv(setup, folder, BACKUP_USER, variables);
   }
-  replaceFile(join(folder, "compose.yaml"), hostComposeFile(archive));
+  replaceFile(join(folder, "compose.yaml"), hostComposeFile(archive !== undefined));
   writeInstaller(
     setup,
     folder,
@@ -73,7 +72,6 @@ async function writeHost(setup: Setup, { name, host, joined }: ClusterFileNode, 
       name,
       joins: joined === true ? "yes" : "",
       archiver: archive === undefined ? "" : "yes",
-      archive_directory: archive === undefined || isBucket(archive) ? "" : archive,
     },
   );
 }
