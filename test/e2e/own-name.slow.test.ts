@@ -1,4 +1,4 @@
-/** Runs a cluster on two hosts that map their own names to 127.0.1.1, as Debian does. */
+/** Runs nodes on hosts whose own names mean 127.0.1.1, as on Debian, or several addresses. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { permit, printedPlan, SherdProcess } from "@sherd/testkit";
@@ -70,4 +70,46 @@ test("a cluster with TLS forms and serves local programs, and one without says w
   const archiver = start(db1, "backup", "--follow", join(directory, "archive"), ...access);
   await expect.poll(() => archiver.stdout, SLOWLY).toMatch(/restor/i);
   for (const child of [archiver, proxy, ...nodes]) expect((await child.signal("SIGTERM")).code, child.output).toBe(0);
+});
+
+test("a node and a proxy listen on all local addresses of a name, and count each as exposed", async (context) => {
+  const directory = newDirectory();
+  const namespace = await newNamespace(context);
+  await shell(namespace, "ip address add 10.0.0.1/32 dev lo");
+  const hasIpv6 = (await shell(namespace, "ip address")).includes("::1/128");
+  // Without IPv6, a second IPv4 address shows the same.
+  const second = hasIpv6 ? "::1" : "127.0.0.2";
+  const hosts = join(directory, "hosts");
+  const names = [`127.0.0.1 localhost db mixed`, `${second} db`, "10.0.0.9 db", "10.0.0.1 mixed"];
+  writeFileSync(hosts, `${names.join("\n")}\n`);
+  const script = `mount --bind ${hosts} /etc/hosts && RESOLV_MULTI=on exec "$@"`;
+  const host = [...namespace, "unshare", "--mount", "sh", "-c", script, "-"];
+  const file = join(directory, "cluster.json");
+  writeFileSync(file, await printedPlan("--nodes", "a=db", "--replicas", "1", "--shards", "1"));
+  await permit(file, directory);
+  const nodeArgs = ["node", "--cluster", file, "--name", "a", "--data", directory];
+  const proxyArgs = ["proxy", "--url", "redis://db"];
+  const expectRefusal = async (...args: readonly string[]): Promise<void> => {
+    const child = start(host, ...args);
+    expect((await child.exited).code, child.output).toBe(3);
+    expect(child.output).toMatch(/SHERD_INSECURE: .* would listen on 10\.0\.0\.1/);
+  };
+
+  const node = start(host, ...nodeArgs);
+  await node.ready;
+  const listen = ["--listen", "db:6380", "--listen", "127.0.0.1:6380", "--http-listen", "db:0"];
+  const proxy = start(host, ...proxyArgs, ...listen);
+  await expect.poll(() => proxy.output, SLOWLY).toContain("listening on db:6380");
+  const sockets = (await shell(host, "ss -Hltn")).match(/\S+:\d+/g) ?? [];
+  const portsOn = (address: string): string[] =>
+    sockets
+      .flatMap((socket) => (socket.replace(/[[\]]|:\d+$/g, "") === address ? socket.replace(/.*:/, "") : []))
+      .sort();
+  expect(portsOn("127.0.0.1")).toHaveLength(7);
+  expect(portsOn(second)).toEqual(portsOn("127.0.0.1"));
+  expect(proxy.output).toContain("not listening on 10.0.0.9");
+
+  await expectRefusal(...proxyArgs, "--listen", "mixed:6381");
+  await node.signal("SIGTERM");
+  await expectRefusal(...nodeArgs, "--listen", "mixed");
 });

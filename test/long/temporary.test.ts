@@ -11,7 +11,7 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import type { EmbeddedNode, EmbeddedOptions } from "sherd";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { tryListen } from "../../packages/server/src/daemon/ports.ts";
+import { tryListen } from "../../packages/server/src/daemon/local-addresses.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/external-programs.ts";

@@ -16,6 +16,12 @@ test.each(["no", "optional"] as const)("TLS with tlsClientAuth %s is no protecti
   }
 });
 
+test("every address counts, and not only the first", async () => {
+  const exposure = { listenHost: "127.0.0.1", furtherListenHosts: ["::1", "fd00::1"] };
+  await expect(checkExposure(exposure)).rejects.toThrow("would listen on fd00::1,");
+  expect(await reliesOnPasswords(exposure)).toBe(true);
+});
+
 const CLOSED: UserInfo = { name: "default", rules: `on #${"0".repeat(64)} ~* &* +@all` };
 const OPEN: UserInfo = { name: "default", rules: "on nopass ~* &* +@all" };
 const GUEST: UserInfo = { name: "guest", rules: "on nopass ~* +@read" };

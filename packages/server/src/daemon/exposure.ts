@@ -11,6 +11,7 @@ loopback.addAddress("::1", "ipv6");
 
 export interface Exposure {
   readonly listenHost: string;
+  readonly furtherListenHosts?: readonly string[];
   readonly tls?: TlsSettings | undefined;
   /** True if clients must authenticate with a password. */
   readonly passwords?: boolean | undefined;
@@ -23,17 +24,20 @@ export interface Exposure {
  * passwords or client certificates. The peer port needs certificates, because a peer can read and write all data
  * regardless of ACLs.
  */
-export async function checkExposure({ listenHost, tls, passwords, insecure }: Exposure): Promise<void> {
+export async function checkExposure(exposure: Exposure): Promise<void> {
+  const { tls, passwords, insecure } = exposure;
   const clientsOpen = !requiresCertificates(tls) && passwords !== true;
   const peersOpen = tls?.peers === undefined;
-  if (insecure === true || (!clientsOpen && !peersOpen) || (await isLoopback(listenHost))) return;
+  if (insecure === true || (!clientsOpen && !peersOpen)) return;
+  const host = await exposedHostOf(exposure);
+  if (host === undefined) return;
   const open: string[] = [];
   if (clientsOpen)
     open.push("clients need neither a password (requirePass or aclFile) nor a certificate (tlsClientAuth: require)");
   if (peersOpen) open.push("the peer port has no TLS (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert)");
   throw new SherdError(
     "SHERD_INSECURE",
-    `This node would listen on ${listenHost}, which other hosts can reach, but ${open.join(", and ")}.`,
+    `This node would listen on ${host}, which other hosts can reach, but ${open.join(", and ")}.`,
   );
 }
 
@@ -41,8 +45,17 @@ export async function checkExposure({ listenHost, tls, passwords, insecure }: Ex
 const requiresCertificates = (tls: TlsSettings | undefined): boolean => tls?.clients?.clientAuth === "require";
 
 /** Whether only passwords keep other hosts out. Such a node admits no user without one, even if the cluster gets one later. */
-export const reliesOnPasswords = async ({ listenHost, tls, insecure }: Exposure): Promise<boolean> =>
-  insecure !== true && !requiresCertificates(tls) && !(await isLoopback(listenHost));
+export const reliesOnPasswords = async (exposure: Exposure): Promise<boolean> =>
+  exposure.insecure !== true && !requiresCertificates(exposure.tls) && (await exposedHostOf(exposure)) !== undefined;
+
+const exposedHostOf = ({ listenHost, furtherListenHosts = [] }: Exposure): Promise<string | undefined> =>
+  firstBeyondLoopback([listenHost, ...furtherListenHosts]);
+
+/** Returns the first of the hosts that other machines can reach. */
+export async function firstBeyondLoopback(hosts: readonly string[]): Promise<string | undefined> {
+  for (const host of hosts) if (!(await isLoopback(host))) return host;
+  return undefined;
+}
 
 /**
  * Whether a node that starts from `map` counts as having passwords. Of the stored users, only the default user counts,

@@ -17,11 +17,11 @@ test.for<[string, Partial<ListenRequest>]>([
   ["client certificates", { hasPasswords: false, tls: { peers: files, clients: { files, clientAuth: "require" } } }],
   ["one unknown peer", { peers: ["unknown", "db3"] }],
 ])("a node with TLS and %s adds only the address that leads to its peers", async ([, change]) => {
-  expect(await choose(change)).toEqual({ hosts: ["10.0.0.1", "127.0.1.1"] });
+  expect(await choose(change)).toEqual({ hosts: ["10.0.0.1", "db1"] });
 });
 
 test("a protected node that finds no peer yet listens on all interfaces, if it has any", async () => {
-  expect(await choose({ peers: ["unknown"] })).toEqual({ hosts: ["10.0.0.1", "192.0.2.1", "127.0.1.1"] });
+  expect(await choose({ peers: ["unknown"] })).toEqual({ hosts: ["10.0.0.1", "192.0.2.1", "db1"] });
   const offline = await choose({ peers: ["unknown"] }, { ...network, ownAddresses: () => [] });
   expect(offline).toEqual({ hosts: ["db1"], warning: expect.stringContaining("no other address") });
 });

@@ -21,7 +21,6 @@ export interface ListenRequest {
 }
 
 export interface ListenChoice {
-  /** If other hosts can reach any of these, they can reach the first. */
   readonly hosts: readonly [string, ...string[]];
   readonly warning?: string;
 }
@@ -89,7 +88,7 @@ export async function chooseListenHosts(
   // The other hosts' names may not resolve yet, and the node must be reachable once they do.
   const [first, ...others] = new Set(routed.length > 0 ? routed : network.ownAddresses());
   if (first === undefined) return stay(" This host has no other address yet.");
-  return { hosts: [first, ...others, local] };
+  return { hosts: [first, ...others, host] };
 }
 
 /** Returns a warning if a server that listens on `host` was probably meant to be reachable from other hosts, and is not. */

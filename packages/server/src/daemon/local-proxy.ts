@@ -5,7 +5,7 @@ import { type ClusterFileNode, PORT_NAMES } from "../planning/cluster-file.ts";
 import { ACCESS_VARIABLES, PROXY_VARIABLES } from "./client-variables.ts";
 import { type Child, Supervisor } from "./launcher.ts";
 import type { LocalCluster } from "./local-cluster.ts";
-import { socketText, tryListen, withFreePorts } from "./ports.ts";
+import { socketText, tryListenOnAll, withFreePorts } from "./ports.ts";
 import { READY_WAIT_MS } from "./proxy/limits.ts";
 import { RANGES } from "./proxy/settings.ts";
 import type { SettingValues } from "./settings/index.ts";
@@ -69,7 +69,7 @@ export class LocalProxy {
       const where = `${socketText(host, port)} (${port === file.proxyPort ? "the proxy; --resp-port" : "--proxy-port"})`;
       const owner = file.nodes.find((node) => PORT_NAMES.some((which) => node[which] === port));
       if (owner !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${where} is a port of ${owner.name}.`);
-      const cause = await tryListen(host, port);
+      const cause = await tryListenOnAll(host, port);
       if (cause?.code === "EADDRINUSE") throw new SherdError("SHERD_ADDRESS_IN_USE", `${where} is in use.`);
       if (cause !== undefined)
         throw new SherdError("SHERD_CONFIG_INVALID", `Cannot listen on ${where}: ${cause.message}.`, { cause });

@@ -105,8 +105,10 @@ export interface NodeConfig extends GivenSettings {
   readonly addresses: NodeAddresses;
   /** The address to listen on. The ports are those of `addresses`. */
   readonly listenHost: string;
-  /** Further addresses with the same ports. None is more exposed than `listenHost`. */
+  /** Further addresses with the same ports. */
   readonly furtherListenHosts?: readonly string[];
+  /** The setting `listen`, from which these addresses come if it is set. */
+  readonly listenName?: string | undefined;
   /** The bootstrap plan. Its addresses date from the first start, and are used only if no newer ones are known. */
   readonly plan: ClusterMap;
   /** The peer addresses at which other nodes may be found, as `host:port` or `[host]:port`. */

@@ -20,11 +20,13 @@ import { removeBootstrapPermit } from "./bootstrap-permit.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { defaultBudgetOnMachine } from "./default-budget.ts";
 import { adviceWithoutCluster, bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
+import { endAsInit } from "./end-as-init.ts";
 import { exitCodeOf } from "./exit-code.ts";
 import { dataPaths } from "./identity.ts";
 import { identityConfigOf } from "./identity-config.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
-import { chooseListenHosts } from "./listen-hosts.ts";
+import { chooseListenHosts, type ListenChoice } from "./listen-hosts.ts";
+import { type Addresses, localAddressesOf } from "./local-addresses.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog } from "./node-log.ts";
 import { describeAddresses, socketText, usableListenHost, withFreePorts } from "./ports.ts";
@@ -140,8 +142,9 @@ async function run(
     file === undefined || joins ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
   const asked = { ...addressesOf(planned), ...options.addresses };
   // Failed attempts must not raise the boot counter, by which the cluster recognizes an outdated directory.
-  const [listenHost, ...furtherListenHosts] = await listenHostsOf(options, asked.host, file, users, warnings);
-  const [addresses] = (await withFreePorts([asked], listenHost)) as [NodeAddresses];
+  const listenHosts = await listenHostsOf(options, asked.host, file, users, warnings);
+  const [listenHost, ...furtherListenHosts] = listenHosts;
+  const [addresses] = (await withFreePorts([asked], listenHosts)) as [NodeAddresses];
   const directory = await openDataDirectory(join(options.data, options.name), file, options.name);
   const log = openLog({
     directory: dataPaths(directory.path).logs,
@@ -171,6 +174,7 @@ async function run(
     addresses,
     listenHost,
     furtherListenHosts,
+    listenName: options.listenHost,
     seeds: seedsOf(file, options),
     joinState: directory.isNew ? joinState(directory, file, options, lifecycle, host) : undefined,
     logger: log.logger,
@@ -189,12 +193,15 @@ async function listenHostsOf(
   file: ClusterFile | undefined,
   users: NodeConfig["users"],
   warnings: string[],
-): Promise<readonly [string, ...string[]]> {
-  if (options.listenHost !== undefined) return [await usableListenHost(options.listenHost)];
+): Promise<Addresses> {
   const peers = seedsOf(file, options).map(hostOfSocket);
-  const choice = await chooseListenHosts({ host, peers, tls: options.tls, hasPasswords: hasPasswords(users ?? []) });
+  const choice: ListenChoice =
+    options.listenHost === undefined
+      ? await chooseListenHosts({ host, peers, tls: options.tls, hasPasswords: hasPasswords(users ?? []) })
+      : { hosts: [options.listenHost] };
   if (choice.warning !== undefined) warnings.push(choice.warning);
-  const [first, ...others] = choice.hosts;
+  const local = await Promise.all(choice.hosts.map((one) => localAddressesOf(one, (text) => warnings.push(text))));
+  const [first = host, ...others] = new Set(local.flat());
   return [await usableListenHost(first), ...others];
 }
 
@@ -352,7 +359,10 @@ class NodeLifecycle {
 
   #end(code: number, diskHangs: boolean): never {
     const { pid, kill } = this.#host;
-    if (diskHangs && pid !== undefined) kill?.(pid, "SIGKILL");
+    if (diskHangs && pid !== undefined && kill !== undefined) {
+      if (pid === 1) endAsInit();
+      kill(pid, "SIGKILL");
+    }
     return this.#host.exit(code);
   }
 

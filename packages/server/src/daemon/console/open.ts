@@ -40,7 +40,10 @@ export function openConsole(
   schedule();
 
   const { mode = "protected", hosts = [] } = config.console ?? {};
-  const policy = new ConsolePolicy({ mode, hosts: [config.addresses.host, config.listenHost, ...hosts] });
+  const policy = new ConsolePolicy({
+    mode,
+    hosts: [config.addresses.host, config.listenName ?? config.listenHost, ...hosts],
+  });
   const service = new NodeConsole(connections, policy, new ReportCollector(node, queries, reporter), events);
   return {
     routes: mode === "no" ? undefined : consoleRoutes(service, connections),

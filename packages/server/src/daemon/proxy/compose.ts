@@ -6,18 +6,19 @@ import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
 import { PROXY_TICK_MS, type ProxySite, RedisProxy } from "../../core/proxy/index.ts";
 import type { Front } from "../../front/listen.ts";
-import { type ClientAddress, ClientPorts, startProxyHttp } from "../../front/proxy/index.ts";
+import { type ClientAddress, ClientPorts, type DetailsAccess, startProxyHttp } from "../../front/proxy/index.ts";
 import { SocketLimit } from "../../front/socket-limit.ts";
 import { LoopTimer } from "../../platform/loop-timer.ts";
 import { Dialer } from "../../platform/net/index.ts";
 import { PinnedCertificate } from "../../platform/tls/index.ts";
 import { addressText } from "../../remote/address.ts";
 import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
+import { freePortOn } from "../local-addresses.ts";
 import { withTimeout } from "../timeout.ts";
 import { NodeTls } from "../tls.ts";
 import { VERSION } from "../version.ts";
 import { clientAddressText, inheritedAddressText, inheritedSocketText, type TcpAddress } from "./addresses.ts";
-import type { ProxyConfig, SiteConfig } from "./config.ts";
+import type { LocalPort, ProxyConfig, SiteConfig } from "./config.ts";
 import {
   DRAIN_MS_MAX,
   HANDOVER_LINGER_MS,
@@ -42,7 +43,8 @@ export class RunningProxy {
   readonly #drained: Deferred<void> = deferred();
   readonly #passwordsChecked: Deferred<void> = deferred();
   readonly #onAcceptError: (error: Error) => void;
-  #http: Front | undefined;
+  readonly #httpFronts: Front[] = [];
+  #httpAddress: TcpAddress | undefined;
   #state: "starting" | "serving" | "stopping" = "starting";
   #isPasswordNeedKnown = false;
   #wasReady = false;
@@ -117,7 +119,7 @@ export class RunningProxy {
   }
 
   get httpAddress(): TcpAddress | undefined {
-    return this.#http && { host: this.#http.host, port: this.#http.port };
+    return this.#httpAddress;
   }
 
   /** An unusable file is logged, and the old certificate stays in use. */
@@ -163,26 +165,21 @@ export class RunningProxy {
   }
 
   async #listen(): Promise<void> {
-    const { site, standby, listen, inherited, http, clientsMax, bufferBytesMax } = this.#config;
+    const { site, standby, listen, inherited, http } = this.#config;
     this.#tick();
     // If no node replies in time, listening is still safe, because nodes demand a password from the proxy's clients.
     if (this.#reliesOnPasswords) await withTimeout(PASSWORD_CHECK_MS_MAX, this.#passwordsChecked.promise);
-    for (const address of listen) this.addresses.push(await this.#ports.listen(address));
-    if (http !== undefined) {
-      this.#http = await startProxyHttp({
-        ...http,
-        tls: this.#tls.clients,
-        connectionsMax: HTTP_CONNECTIONS_MAX,
-        onError: this.#onAcceptError,
-        problem: () => this.problem,
-        scrape: () => {
-          const { status, counts } = this.#core;
-          const rejectedByPorts = this.#ports.rejected;
-          const certificates = (): NodeTls["facts"] => this.#tls.facts;
-          return { version: VERSION, status, counts, rejectedByPorts, clientsMax, bufferBytesMax, certificates };
-        },
-      });
-    }
+    const bound = new Set<string>();
+    const listenOnce = async (address: TcpAddress): Promise<number> => {
+      // A name and one of its addresses may both be listed.
+      if (bound.has(addressText(address))) return address.port;
+      const { port } = (await this.#ports.listen(address)) as TcpAddress;
+      bound.add(addressText({ ...address, port }));
+      return port;
+    };
+    for (const address of listen)
+      this.addresses.push(await ("port" in address ? bindAll(address, listenOnce) : this.#ports.listen(address)));
+    if (http !== undefined) this.#httpAddress = await bindAll(http, (address) => this.#openHttp(address, http.details));
     // These come last, so that their clients keep waiting for the next proxy if this one cannot start.
     for (const socket of inherited) await this.#ports.adopt(socket);
     this.#state = "serving";
@@ -191,8 +188,28 @@ export class RunningProxy {
       version: VERSION,
       nodes: site.seeds.map(addressText),
       ...(standby !== undefined && { standby: standby.seeds.map(addressText) }),
-      ...(this.#http !== undefined && { http: addressText(this.#http) }),
+      ...(this.#httpAddress !== undefined && { http: addressText(this.#httpAddress) }),
     });
+  }
+
+  async #openHttp(address: TcpAddress, details: DetailsAccess): Promise<number> {
+    const { clientsMax, bufferBytesMax } = this.#config;
+    const front = await startProxyHttp({
+      ...address,
+      details,
+      tls: this.#tls.clients,
+      connectionsMax: HTTP_CONNECTIONS_MAX,
+      onError: this.#onAcceptError,
+      problem: () => this.problem,
+      scrape: () => {
+        const { status, counts } = this.#core;
+        const rejectedByPorts = this.#ports.rejected;
+        const certificates = (): NodeTls["facts"] => this.#tls.facts;
+        return { version: VERSION, status, counts, rejectedByPorts, clientsMax, bufferBytesMax, certificates };
+      },
+    });
+    this.#httpFronts.push(front);
+    return front.port;
   }
 
   #tick(): void {
@@ -231,6 +248,13 @@ export class RunningProxy {
     this.#ports.destroyConnections();
     for (const dialer of this.#dialers) dialer.close();
     this.#tls.close();
-    await Promise.all([socketsClosed, this.#http?.close()]);
+    await Promise.all([socketsClosed, ...this.#httpFronts.map((front) => front.close())]);
   }
+}
+
+/** Binds one port on all addresses of a host, and returns it. `bind` returns the port that it has got. */
+async function bindAll(local: LocalPort, bind: (address: TcpAddress) => Promise<number>): Promise<TcpAddress> {
+  let port = local.port === 0 && local.hosts.length > 1 ? await freePortOn(local.hosts) : local.port;
+  for (const host of local.hosts) port = await bind({ host, port });
+  return { host: local.host, port };
 }

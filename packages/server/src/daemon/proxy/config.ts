@@ -7,8 +7,9 @@ import { userPath } from "../../platform/user-path.ts";
 import { addressText, type ClientTls, HOST_DEFAULT } from "../../remote/address.ts";
 import { readClientTls } from "../../remote/client-tls.ts";
 import { parseClusterUrl } from "../../remote/url.ts";
-import { isLoopback } from "../exposure.ts";
+import { firstBeyondLoopback } from "../exposure.ts";
 import { loopbackNameWarning } from "../listen-hosts.ts";
+import { type Addresses, localAddressesOf } from "../local-addresses.ts";
 import { type TlsSettings, tlsSettings } from "../tls.ts";
 import { parseClientAddress, parseTcpAddress, reachableHost, type TcpAddress } from "./addresses.ts";
 import { RESERVED_DESCRIPTORS } from "./limits.ts";
@@ -20,14 +21,17 @@ export interface SiteConfig extends Omit<ProxySite, "network"> {
   readonly pinnedCertificate?: string | undefined;
 }
 
+/** `hosts` are the addresses of `host` on this machine. They are looked up once, so that those checked are those bound. */
+export type LocalPort = TcpAddress & { readonly hosts: Addresses };
+
 export interface ProxyConfig {
   readonly site: SiteConfig;
   readonly standby: SiteConfig | undefined;
-  readonly listen: readonly ClientAddress[];
+  readonly listen: readonly (LocalPort | Exclude<ClientAddress, TcpAddress>)[];
   readonly inherited: readonly InheritedSocket[];
   readonly socketMode: number;
   readonly tls: TlsSettings["clients"];
-  readonly http: (TcpAddress & { readonly details: DetailsAccess }) | undefined;
+  readonly http: (LocalPort & { readonly details: DetailsAccess }) | undefined;
   /**
    * Set if other hosts can connect without a certificate, and the operator has not declared the network trusted. The
    * proxy then relies on the cluster's passwords.
@@ -63,8 +67,13 @@ const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INV
 export async function proxyConfigOf(settings: ProxySettings, context: ConfigContext): Promise<ProxyConfig> {
   const { label, inherited = [] } = context;
   const { standbyUrl, bufferMib, maxPauseSeconds } = settings;
-  const listen = ownAddresses(settings, context);
-  const ports = [...listen.filter((address) => "port" in address), ...inherited.flatMap(({ tcp }) => tcp ?? [])];
+  const listen = await Promise.all(
+    ownAddresses(settings, context).map(async (one) => ("port" in one ? await localPortOf(one, context) : one)),
+  );
+  const inheritedPorts = inherited
+    .flatMap(({ tcp }) => tcp ?? [])
+    .map((tcp): LocalPort => ({ ...tcp, hosts: [tcp.host] }));
+  const ports = [...listen.filter((address) => "port" in address), ...inheritedPorts];
   for (const { host } of ports) {
     const unreachable = await loopbackNameWarning(host);
     if (unreachable !== undefined) context.warn(unreachable);
@@ -88,8 +97,8 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
     inherited,
     socketMode: settings.socketMode ?? SOCKET_MODE_DEFAULT,
     tls,
-    http: await httpOf(settings, isProtected, label),
-    exposedAt: isProtected ? undefined : await firstBeyondLoopback(ports),
+    http: await httpOf(settings, isProtected, context),
+    exposedAt: isProtected ? undefined : await firstExposed(ports),
     ...clientLimits(settings.maxClients, openFilesMax() ?? AMPLE_OPEN_FILES, context.warn),
     bufferBytesMax: bufferMib === undefined ? PROXY_LIMITS.bufferBytesMax : bufferMib * MIB,
     pauseMsMax: maxPauseSeconds === undefined ? PROXY_LIMITS.pauseMsMax : maxPauseSeconds * 1_000,
@@ -164,10 +173,10 @@ function siteOf(
 }
 
 /** A proxy that names itself would connect to itself, or take the port of a node that is down. */
-function checkNoLoop(ports: readonly TcpAddress[], site: SiteConfig, source: string, listenOption: string): void {
+function checkNoLoop(ports: readonly LocalPort[], site: SiteConfig, source: string, listenOption: string): void {
   const plain = (host: string): string => (host === "localhost" ? HOST_DEFAULT : reachableHost(host));
   const own = site.seeds.find((seed) =>
-    ports.some(({ host, port }) => port === seed.port && plain(host) === plain(seed.host)),
+    ports.some(({ host, hosts, port }) => port === seed.port && [host, ...hosts].map(plain).includes(plain(seed.host))),
   );
   if (own !== undefined)
     throw invalid(
@@ -182,17 +191,29 @@ function serverTlsOf(settings: ProxySettings): TlsSettings["clients"] {
   return { ...tls, files: { cert: userPath(cert), key: userPath(key), ca: ca && userPath(ca) } };
 }
 
-async function firstBeyondLoopback(ports: readonly TcpAddress[]): Promise<TcpAddress | undefined> {
-  for (const address of ports) if (!(await isLoopback(address.host))) return address;
+const localPortOf = async (address: TcpAddress, { warn }: ConfigContext): Promise<LocalPort> => ({
+  ...address,
+  hosts: await localAddressesOf(address.host, warn),
+});
+
+async function firstExposed(ports: readonly LocalPort[]): Promise<TcpAddress | undefined> {
+  for (const { hosts, port } of ports) {
+    const host = await firstBeyondLoopback(hosts);
+    if (host !== undefined) return { host, port };
+  }
   return undefined;
 }
 
-async function httpOf(settings: ProxySettings, isProtected: boolean, label: Label): Promise<ProxyConfig["http"]> {
+async function httpOf(
+  settings: ProxySettings,
+  isProtected: boolean,
+  context: ConfigContext,
+): Promise<ProxyConfig["http"]> {
   const { httpListen, httpPassword } = settings;
   if (httpListen === undefined) return undefined;
-  const address = parseTcpAddress(httpListen, label("httpListen"));
+  const address = await localPortOf(parseTcpAddress(httpListen, context.label("httpListen")), context);
   if (httpPassword !== undefined) return { ...address, details: { password: httpPassword } };
-  return { ...address, details: isProtected || (await isLoopback(address.host)) ? "anyone" : "nobody" };
+  return { ...address, details: isProtected || (await firstExposed([address])) === undefined ? "anyone" : "nobody" };
 }
 
 /** Each client takes two descriptors: its own socket, and its connection to a node. */
