@@ -36,14 +36,13 @@ withServers("Valkey's users move to sherd in a file or an export, and from there
   expect(await ours.ask("ACL DELUSER web")).toBe("1");
 
   await valkey.ask("ACL SETUSER zone db=1");
-  expect(await transfer("refused", valkey, ours)).toMatchObject(exits(2, /user zone .* some databases/));
-  expect(await ours.ask("ACL GETUSER web")).toBe("null");
-  await valkey.ask("ACL DELUSER zone");
-
   expect(await transfer("there", valkey, ours)).toMatchObject(exits(0, /user web: selectors/));
   expect(await ours.ask("ACL DRYRUN web GET a")).toBe('"OK"');
   expect(await ours.ask("ACL DRYRUN web GET b")).toContain("no permissions");
   expect(await ours.ask("ACL DRYRUN web SHERD.ARCHIVE MAP")).toContain("no permissions");
+  expect(await ours.ask("ACL GETUSER zone")).toContain("db=1");
+  // Redis has no rules for databases.
+  await ours.ask("ACL DELUSER zone");
 
   expect(await transfer("back", ours, redis)).toMatchObject({ code: 0 });
   expect(await redis.ask("ACL DRYRUN web PSYNC ? -1")).toContain("no permissions");

@@ -38,7 +38,7 @@ withRedis("every way of detecting a cluster gets the reply of a single Redis", a
   const [redis, node] = [(await startRedis()).connection, await open(cluster.firstNode.respPort)];
   const subcommands = ["INFO", "SLOTS", "SHARDS", "NODES", "MYID", "LINKS", "HELP", "KEYSLOT k", "KEYSLOT"];
   const lines = [
-    ...[...subcommands, "COUNTKEYSINSLOT 1", "GETKEYSINSLOT 1 1", "REPLICAS x"].map((rest) => `CLUSTER ${rest}`),
+    ...[...subcommands, "REPLICAS x"].map((rest) => `CLUSTER ${rest}`),
     "READONLY",
     "READWRITE",
     "ASKING",

@@ -17,7 +17,7 @@ export interface Requester {
 }
 
 /** The reason for a denial. `loading` means that the node has not loaded the ACL users yet. */
-export type Refusal = "unauthenticated" | "loading" | "command" | "key" | "channel";
+export type Refusal = "unauthenticated" | "loading" | "command" | "key" | "channel" | "database";
 
 /** Returns the reason why the command is denied, or undefined if it is allowed. */
 export function refusalOf(

@@ -260,6 +260,9 @@ const FIRST_LEVELS = {
   // Level 10: RESTORE
   /** A set or sorted set of up to 8 MiB is bulk-loaded whole, which gives it other pages. */
   bulkLoadsWholeRestores: 10,
+  // Level 10: access control
+  /** A user's rules can have `db=` and `resetdbs`. At lower levels, a script of such a user may call nothing. */
+  restrictsDatabases: 10,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -14,7 +14,7 @@ import {
   WriteBudgets,
 } from "../execution/admission/index.ts";
 import { type CommandSpec, type ErrorReply, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
-import type { ChangeComparison, ClusterMap, ClusterSettings, ParameterValues } from "../replication/cluster/index.ts";
+import type { ChangeComparison, ClusterMap, ParameterValues, SettingsChange } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
@@ -175,7 +175,7 @@ export interface NodeApi {
    * refused during a load. The same edit stores the `parameters`, which `requestLimits.rules` must allow.
    */
   changeSettings(
-    settings: Partial<ClusterSettings>,
+    settings: SettingsChange,
     complete: (reply: Reply) => void,
     isStandbyWriter?: boolean,
     parameters?: ParameterValues,

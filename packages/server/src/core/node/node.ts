@@ -25,9 +25,9 @@ import type { RaftCore } from "../raft/index.ts";
 import {
   type ChangeComparison,
   type ClusterMap,
-  type ClusterSettings,
   coordinatorOf,
   type ParameterValues,
+  type SettingsChange,
   shardInfoOf,
 } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -43,7 +43,7 @@ import { ArchiveSource } from "./archive/source.ts";
 import type { StandbyReport } from "./archive/standby-lag.ts";
 import { WriteGate } from "./catch-up/index.ts";
 import { type ChangeMembers, type ReshardCompletion, type ReshardRequest } from "./cluster-map/operator-changes.ts";
-import type { ChangeUsers } from "./cluster-map/user-changes.ts";
+import { type ChangeUsers, withinLevel } from "./cluster-map/user-changes.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
@@ -247,7 +247,10 @@ export class Node implements NodeApi {
   // --- Administration
 
   changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void {
-    this.components.mapChanges.changeUsers(change, complete);
+    this.components.mapChanges.changeUsers(
+      withinLevel(change, () => this.requestLimits.rules),
+      complete,
+    );
   }
 
   changeMembers(change: ChangeMembers, complete: (reply: Reply) => void): void {
@@ -270,12 +273,12 @@ export class Node implements NodeApi {
   }
 
   changeSettings(
-    settings: Partial<ClusterSettings>,
+    settings: SettingsChange,
     complete: (reply: Reply) => void,
     isStandbyWriter = false,
     parameters?: ParameterValues,
   ): void {
-    const { readOnly, ...others } = settings;
+    const { readOnly, ...others } = typeof settings === "function" ? { readOnly: undefined } : settings;
     if (readOnly === false)
       return this.readOnly.allowWrites({ settings: others, parameters }, isStandbyWriter, complete);
     const mayBeStored = (): boolean => clusterRules(this.components).sharesNodeParameters;

@@ -56,7 +56,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_access_denied_total",
     type: "counter",
     heading: "Commands",
-    help: "Requests denied on any port, by reason: auth (wrong password), or command, key or channel (not allowed by the user's ACL rules).",
+    help: "Requests denied on any port, by reason: auth (wrong password), or command, key, channel or database (not allowed by the user's ACL rules).",
     labels: ["reason"],
     collect: ({ connections }) =>
       each(

@@ -26,13 +26,13 @@ test("a refused rule in a file ends the import before its keys", async () => {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, "export.jsonl");
   const options = { monitor: {} as Monitor };
-  const source = { extras: { users: ["user u on db=1"] }, read: async () => ({}) };
+  const source = { extras: { users: ["user u on db=-1"] }, read: async () => ({}) };
   await transfer(source, { users: true }, fileSink(file, { compression: "none" }), options);
   const writer = { end: async () => {}, written: nothingWritten() } as unknown as Writer;
   const open = vi.spyOn(Writer, "open").mockResolvedValue(writer);
   onTestFinished(() => open.mockRestore());
   const sink = storeSink(target().store, { existing: "replace" });
   const run = async (users: boolean) => transfer(fileSource(await openInput(file)), { users }, sink, options);
-  await expect(run(true)).rejects.toThrow(/export.jsonl:\d+: the user u is refused: .*some databases/);
+  await expect(run(true)).rejects.toThrow(/export.jsonl:\d+: the user u is refused: .*out of range/);
   await expect(run(false)).resolves.toMatchObject({ users: { found: 1, stored: 0 } });
 });

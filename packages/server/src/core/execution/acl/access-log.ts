@@ -4,9 +4,9 @@ const ACL_LOG_ENTRIES_MAX = 128;
 /** An entry of ACL LOG: one kind of denial and how often it occurred within a short time. */
 export interface AccessLogEntry {
   readonly id: number;
-  readonly reason: "auth" | "command" | "key" | "channel";
+  readonly reason: "auth" | "command" | "key" | "channel" | "database";
   readonly context: "toplevel" | "multi";
-  /** The denied command, key or channel, or AUTH. */
+  /** The denied command, key, channel or database, or AUTH. */
   readonly object: string;
   readonly userName: string;
   readonly createdMs: number;
@@ -21,7 +21,7 @@ const SAME_MS = 60_000;
 
 /** The data behind ACL LOG: this node's latest denials, and total counts by reason. */
 export class AccessLog {
-  readonly counts: Record<AccessLogEntry["reason"], number> = { auth: 0, command: 0, key: 0, channel: 0 };
+  readonly counts: Record<AccessLogEntry["reason"], number> = { auth: 0, command: 0, key: 0, channel: 0, database: 0 };
   #entries: AccessLogEntry[] = [];
   #lastId = -1;
 

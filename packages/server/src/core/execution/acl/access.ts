@@ -7,6 +7,9 @@ import { DEFAULT_USER, DEFAULT_USER_RULES, enforcedUser, needsNoPassword, type S
 
 const DEFAULT: StoredUser = { name: DEFAULT_USER, rules: DEFAULT_USER_RULES };
 
+/** The form of the passwords of ACL GENPASS and `sherd init`. Nobody can guess their 256 bits. */
+const GENERATED_PASSWORD = /^[0-9a-f]{64}$/;
+
 /**
  * The ACL users of a node, as the cluster map defines them, and the authentication of clients.
  *
@@ -140,11 +143,24 @@ export class Access {
     if (password.length > PASSWORD_BYTES_MAX) return undefined;
     const hash = this.#secrets.sha256Hex(password);
     const user = this.#users.get(latin1(name));
+    if (user?.name === DEFAULT_USER && !user.enabled && GENERATED_PASSWORD.test(latin1(password)))
+      return this.#ownerOf(hash);
     let isAccepted = this.#areUsersLoaded && user?.nopass === true;
     for (const known of user?.passwords ?? []) {
       // Compare with every password, so that timing does not reveal which one matched.
       if (constantTimeEqual(known, hash)) isAccepted = true;
     }
     return isAccepted && user?.enabled === true ? user : undefined;
+  }
+
+  /**
+   * Some clients drop the user name of their URL, and so log in as the default user. If that user is disabled, a generated
+   * password identifies the only enabled user that has it.
+   */
+  #ownerOf(hash: string): User | undefined {
+    const owners = [...this.#users.values()].filter(
+      ({ enabled, passwords }) => enabled && passwords.some((known) => constantTimeEqual(known, hash)),
+    );
+    return owners.length === 1 ? owners[0] : undefined;
   }
 }

@@ -9,13 +9,14 @@ import {
   isWellFormedUpTo,
   keysOf,
 } from "../commands/index.ts";
+import { deniedDatabase } from "./databases.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
 
 /** The reason why a user may not run a command. */
 export interface Denial {
-  readonly reason: "command" | "key" | "channel";
-  /** The command, key or channel, as latin1. A name that exceeds the maximum length is truncated. */
+  readonly reason: "command" | "key" | "channel" | "database";
+  /** The command, key, channel or database, as latin1. A name that exceeds the maximum length is truncated. */
   readonly object: string;
   /** The error to reply with, if Redis does not use NOPERM for this denial. */
   readonly reply?: ErrorReply;
@@ -28,15 +29,20 @@ export const isAlwaysAllowed = (spec: CommandSpec): boolean => spec.flags.includ
  * Returns why the user may not run the command, or undefined if it is allowed. `spec` is that of the subcommand, if
  * there is one. `args` are the client's arguments without the command name. A malformed command passes this check,
  * because it gets its own error reply and never runs. A name longer than `limits` allow matches no pattern.
+ * `database` is the one in which the command would run.
  */
 export function denialOf(
   user: User,
   spec: CommandSpec,
   args: readonly Uint8Array[],
   limits: RequestLimits = REQUEST_LIMITS,
+  database = 0,
 ): Denial | undefined {
-  if (!user.commands.has(spec) && !isAlwaysAllowed(spec)) return { reason: "command", object: spec.name };
+  if (!user.commands.has(spec) && !isAlwaysAllowed(spec) && !addsEvents(user, spec, args))
+    return { reason: "command", object: spec.name };
   if (!arityFits(spec, args.length)) return undefined;
+  const otherDatabase = deniedDatabase(user, spec, args, database);
+  if (otherDatabase !== undefined) return { reason: "database", object: otherDatabase };
   if (user.keys !== undefined) {
     const key = deniedKey(user.keys, spec, args, limits);
     if (key !== undefined) return { reason: "key", object: key };
@@ -49,6 +55,15 @@ export function denialOf(
   }
   return undefined;
 }
+
+const EVENT_SETTING = "notify-keyspace-events";
+
+const addsEvents = (user: User, spec: CommandSpec, [, name, ...values]: readonly Uint8Array[]): boolean =>
+  user.onlyAddsEvents &&
+  spec.name === "config|set" &&
+  values.length === 1 &&
+  name?.length === EVENT_SETTING.length &&
+  latin1(name).toLowerCase() === EVENT_SETTING;
 
 /** Whether the user may run the command with this first key, given as latin1. Without one, with some key. */
 export function mayRunOnKey({ commands, keys }: User, spec: CommandSpec, key: string | undefined): boolean {
@@ -182,6 +197,10 @@ function deniedChannel(
 export function denialText(user: User, { reason, object }: Denial, verbose: boolean): string {
   const name = utf8Text(user.name);
   if (reason === "command") return `User ${name} has no permissions to run the '${object}' command`;
+  if (reason === "database")
+    return verbose
+      ? `User ${name} has no permissions to access database ${object}`
+      : "No permissions to access database";
   if (verbose) return `User ${name} has no permissions to access the '${utf8Text(object)}' ${reason}`;
   return `No permissions to access a ${reason}`;
 }

@@ -1,5 +1,5 @@
 /**
- * acl: access control lists as in Redis 7: users, their passwords and their rules.
+ * acl: access control lists as in Redis 7, with Valkey's rules for databases: users, their passwords and their rules.
  *
  * Invariants
  * - Only the text of a user's rules (`StoredUser.rules`) is stored. Permissions are derived from that text and the
@@ -13,11 +13,12 @@
  */
 export { Access } from "./access.ts";
 export type { AccessLogEntry } from "./access-log.ts";
+export { databaseOfChannel, hasAllDatabases, mayUseDatabase } from "./databases.ts";
 export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey, prefixDenialOf } from "./denial.ts";
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
 export { impliedDenials } from "./missing-commands.ts";
-export { hashPasswordModifier, isHarmlessRule, userName } from "./rules.ts";
+export { ADDS_EVENTS, hashPasswordModifier, isHarmlessRule, userName } from "./rules.ts";
 export { constantTimeEqual, type Secrets } from "./secrets.ts";
 export {
   admitsAnyone,

@@ -113,8 +113,8 @@ test.each([
   ...["-shutdwon", "-@aray", "-cluster|forgte", "+hotkeys|gte", "+selct|1", "-select|1", "+@read|a", "(+gte)"].map(
     (rule) => [rule, "Unknown command"],
   ),
-  ["db=0,1", "cannot restrict a user to some databases"],
-  ["resetdbs", "cannot restrict a user to some databases"],
+  ["db=0,-1", "out of range"],
+  ["db=1,", "Syntax error"],
   ["+@all (+get -flushall", "Unmatched parenthesis"],
   ["+@all (+get -flushall (+set)", "Syntax error"],
 ])("%s is refused", (rules, problem) => {

@@ -18,12 +18,15 @@ const AFTER_ALL_KEYS =
 const AFTER_ALL_CHANNELS =
   "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
   "Try 'resetchannels' to start with an empty list of channels";
-const SOME_DATABASES =
-  "sherd cannot restrict a user to some databases. Restrict the user by key patterns instead, " +
-  "and remove this rule only if the user may access those keys in every database";
+const DATABASE_OUT_OF_RANGE = "The provided database ID is out of range";
+/** As in Valkey, a rule may name databases that the server does not have. */
+const DATABASE_ID_MAX = 2 ** 31 - 1;
+
+/** sherd's own rule, which lets a user turn further keyspace notifications on, and change no other setting. */
+export const ADDS_EVENTS = "+config|set|notify-keyspace-events";
 
 /** Valkey's rules that restrict a user to some databases. */
-const DATABASE_RULE = /^(?:resetdbs|db=\d+(?:,\d+)*)$/i;
+const DATABASE_RULE = /^(?:resetdbs|db=-?\d+(?:,-?\d+)*)$/i;
 /** The other rules that a selector may contain. */
 const SELECTOR_RULE = /^(?:[-+~%&]|(?:all(?:keys|channels|commands|dbs)|reset(?:keys|channels)|nocommands)$)/i;
 
@@ -46,6 +49,8 @@ export class Rules {
   keys: KeyRule[] = [];
   allChannels = false;
   channels: string[] = [];
+  /** In ascending order. Undefined if all databases are allowed. */
+  databases: number[] | undefined;
   /** `+@all` or `-@all`, followed by the exceptions in the order given. Each name occurs once. */
   #commands: string[] = ["-@all"];
 
@@ -68,9 +73,6 @@ export class Rules {
    */
   apply(text: string): string | undefined {
     if (/^[<>]/.test(text)) return PASSWORD_TOO_LONG;
-    if (DATABASE_RULE.test(text)) return SOME_DATABASES;
-    // Every user has all databases. The word is not stored, because older releases could not parse it.
-    if (text.toLowerCase() === "alldbs") return undefined;
     if (text.startsWith("(")) return this.#skipSelector(text);
     if (!/^[+-]/.test(text)) return this.#modify(text);
     const problem = this.#command(text, false);
@@ -93,7 +95,15 @@ export class Rules {
   }
 
   get grantsEverything(): boolean {
-    return this.allKeys && this.allChannels && this.#commands.length === 1 && this.#commands[0] === "+@all";
+    const hasAllData = this.allKeys && this.allChannels && this.databases === undefined;
+    return hasAllData && this.#commands.length === 1 && this.#commands[0] === "+@all";
+  }
+
+  /** True if ADDS_EVENTS comes after every rule that selects CONFIG SET. */
+  get addsEvents(): boolean {
+    const selectsSet = (rule: string): boolean =>
+      commandsOf(rule.slice(1))?.some(({ name }) => name === "config|set") === true;
+    return this.#commands.findLast((rule) => rule === ADDS_EVENTS || selectsSet(rule)) === ADDS_EVENTS;
   }
 
   /** Returns the commands that the rules select, including `deniedVariants`. */
@@ -125,7 +135,7 @@ export class Rules {
 
   /** The canonical text of these rules, which `read` can parse. */
   toString(): string {
-    const { flags, passwords, keys, channels, commands } = this.describe();
+    const { flags, passwords, keys, channels, databases, commands } = this.describe();
     return [
       ...flags,
       ...passwords.map((hash) => `#${hash}`),
@@ -133,6 +143,8 @@ export class Rules {
       // Without `resetchannels`, an earlier `&*` on the same line would stay in effect.
       ...(this.allChannels ? [] : ["resetchannels"]),
       ...(channels === "" ? [] : [channels]),
+      // `alldbs` is the default. It is not stored, because older releases could not parse it.
+      ...(this.databases === undefined ? [] : [databases === "" ? "resetdbs" : databases]),
       commands,
     ].join(" ");
   }
@@ -143,6 +155,7 @@ export class Rules {
     readonly commands: string;
     readonly keys: string;
     readonly channels: string;
+    readonly databases: string;
   } {
     const key = ({ text, read, write }: KeyRule): string =>
       // Do not write `~*`: it would also forbid further patterns.
@@ -153,6 +166,7 @@ export class Rules {
       commands: this.#commands.join(" "),
       keys: this.allKeys ? "~*" : this.keys.map(key).join(" "),
       channels: this.allChannels ? "&*" : this.channels.map((text) => `&${text}`).join(" "),
+      databases: this.databases?.length === 0 ? "" : this.databases ? `db=${this.databases.join(",")}` : "alldbs",
     };
   }
 
@@ -190,6 +204,9 @@ export class Rules {
         this.allChannels = false;
         this.channels = [];
         return undefined;
+      case "alldbs":
+        this.databases = undefined;
+        return undefined;
       case "allcommands":
         return this.#command("+@all", false);
       case "nocommands":
@@ -203,6 +220,7 @@ export class Rules {
       case "clearselectors":
         return undefined;
       default:
+        if (DATABASE_RULE.test(text)) return this.#setDatabases(text);
         return /^[#!]/.test(text) ? this.#password(text) : this.#pattern(text);
     }
   }
@@ -215,7 +233,16 @@ export class Rules {
     this.keys = [];
     this.allChannels = false;
     this.channels = [];
+    this.databases = undefined;
     this.#commands = ["-@all"];
+  }
+
+  /** Applies `db=1,2` or `resetdbs`. As in Valkey, a list replaces the earlier one. */
+  #setDatabases(text: string): string | undefined {
+    const ids = text.split(/[=,]/).slice(1).map(Number);
+    if (ids.some((id) => id < 0 || id > DATABASE_ID_MAX)) return DATABASE_OUT_OF_RANGE;
+    this.databases = [...new Set(ids)].sort((left, right) => left - right);
+    return undefined;
   }
 
   /** Applies `#hash` or `!hash`. */
@@ -265,7 +292,8 @@ export class Rules {
     const sign = text.slice(0, 1);
     const name = text.slice(1).toLowerCase();
     if (name.endsWith("|") || FORBIDDEN_CHARACTERS.test(name)) return SYNTAX;
-    if (!keepUnknown && !isRuleName(name) && !isFirstArgumentRule(sign + name)) return UNKNOWN;
+    const isKnown = isRuleName(name) || isFirstArgumentRule(sign + name) || sign + name === ADDS_EVENTS;
+    if (!keepUnknown && !isKnown) return UNKNOWN;
     // This grant has no effect. It is not stored, because ACL SETUSER must accept what ACL LIST shows.
     if (!keepUnknown && isFirstArgumentRule(sign + name)) return undefined;
     if (name === "@all") {

@@ -1,4 +1,4 @@
-import { Glob } from "../../base/index.ts";
+import { DATABASES, type DatabaseSet, databaseSetOf, Glob } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import { impliedDenials, isFirstArgumentRule } from "./missing-commands.ts";
@@ -44,6 +44,10 @@ export interface User {
   readonly keys: readonly KeyPattern[] | undefined;
   /** Undefined if all channels are allowed. */
   readonly channels: readonly ChannelPattern[] | undefined;
+  /** Undefined if no rule restricts the databases. */
+  readonly databases: DatabaseSet | undefined;
+  /** True if the user lacks CONFIG SET, but may add classes to `notify-keyspace-events`. */
+  readonly onlyAddsEvents: boolean;
 }
 
 /** The user of connections that have not authenticated. It always exists. */
@@ -79,6 +83,8 @@ function userOf({ name, rules }: StoredUser, deniesVariants: boolean): User {
     deniedVariants,
     keys: read.allKeys ? undefined : read.keys.map((pattern) => ({ ...pattern, glob: new Glob(pattern.text) })),
     channels: read.allChannels ? undefined : read.channels.map((text) => ({ text, glob: new Glob(text) })),
+    databases: read.databases && databaseSetOf(read.databases.filter((id) => id < DATABASES)),
+    onlyAddsEvents: read.addsEvents && ![...commands].some((spec) => spec.name === "config|set"),
   };
 }
 

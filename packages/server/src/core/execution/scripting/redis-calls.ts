@@ -244,7 +244,7 @@ export class RedisCalls implements CallHandler {
     const isForbidden =
       hasFlag(spec, "noscript") && !(mayBlock(spec) && rulesAt(context.level).scriptsMayCallBlockingCommands);
     if (isForbidden || !existsAt(context.level, spec)) return NOT_FROM_SCRIPT;
-    const denied = user === undefined ? undefined : denialIn(user, spec, args, this.#run.context.level);
+    const denied = user === undefined ? undefined : this.#denial(user, spec, args);
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return this.#run.writeError ?? NO_WRITES;
     const reply = spec.opcode === 0 ? this.#executeLocalCommand(spec, args) : this.#executeOnShard(spec, request, args);
@@ -387,7 +387,17 @@ export class RedisCalls implements CallHandler {
     const args = argumentsOf(request);
     const { user } = this.#run;
     const { level } = this.#run.context;
-    return user === undefined || denialIn(user, calledCommandOf(command, args, level), args, level) === undefined;
+    return user === undefined || this.#denial(user, calledCommandOf(command, args, level), args) === undefined;
+  }
+
+  #denial(user: User, spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+    if (isAlwaysAllowed(spec)) return undefined;
+    const { context } = this.#run;
+    const isRestricted = user.databases !== undefined;
+    if (isRestricted && !rulesAt(context.level).restrictsDatabases) return DENIED.command;
+    const database = isRestricted ? selectedDatabase(context, this.#slot) : 0;
+    const denial = denialOf(user, spec, args, requestLimitsAt(context.level), database);
+    return denial && DENIED[denial.reason];
   }
 
   log(logLevel: number, text: Uint8Array): void {
@@ -436,14 +446,9 @@ function hasFlag({ flags }: CommandSpec, flag: CommandSpec["flags"][number]): bo
 
 const isPublish = ({ name }: CommandSpec): boolean => name === "publish" || name === "spublish";
 
-const DENIED: Readonly<Record<"command" | "key" | "channel", ErrorReply>> = {
+const DENIED: Readonly<Record<"command" | "key" | "channel" | "database", ErrorReply>> = {
   command: err("The user executing the script can't run this command or subcommand"),
   key: err("The user executing the script can't access at least one of the keys mentioned in the command arguments"),
   channel: err("The user executing the script can't publish to the channel mentioned in the command"),
+  database: err("ACL failure in script: No permissions to access database"),
 };
-
-function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[], level: Level): ErrorReply | undefined {
-  if (isAlwaysAllowed(spec)) return undefined;
-  const denial = denialOf(user, spec, args, requestLimitsAt(level));
-  return denial && DENIED[denial.reason];
-}

@@ -6,7 +6,6 @@ import {
   admitNode,
   type ChangeComparison,
   type ClusterMap,
-  type ClusterSettings,
   EDIT_MAP,
   encodeMapEdit,
   encodeMembersChange,
@@ -19,6 +18,7 @@ import {
   mayTakePlannedId,
   type NodeInfo,
   originalIdOf,
+  type SettingsChange,
 } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
@@ -86,11 +86,7 @@ export class MapChanges {
     this.#operatorChanges.change(make, complete);
   }
 
-  changeSettings(
-    settings: Partial<ClusterSettings>,
-    complete: (reply: Reply) => void,
-    parameters?: ParametersChange,
-  ): void {
+  changeSettings(settings: SettingsChange, complete: (reply: Reply) => void, parameters?: ParametersChange): void {
     this.#operatorChanges.changeSettings(settings, complete, parameters);
   }
 

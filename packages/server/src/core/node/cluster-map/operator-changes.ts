@@ -24,6 +24,7 @@ import {
   type ParameterValues,
   planReshard,
   type ReshardOrder,
+  type SettingsChange,
   type SlotMove,
   unsetSafeSettings,
   wereSetAfter,
@@ -133,11 +134,7 @@ export class OperatorChanges {
   }
 
   /** Completes with OK once this node's map has the settings, or with an error, within REQUEST_MS_MAX. */
-  changeSettings(
-    settings: Partial<ClusterSettings>,
-    complete: (reply: Reply) => void,
-    parameters?: ParametersChange,
-  ): void {
+  changeSettings(change: SettingsChange, complete: (reply: Reply) => void, parameters?: ParametersChange): void {
     let firstVersion: number | undefined;
     const plan: Plan = (map) => {
       if (parameters !== undefined && !parameters.mayBeStored()) return undefined;
@@ -145,6 +142,7 @@ export class OperatorChanges {
       // A parameter is set again even if it has the value, because single nodes may have replaced that since.
       const hasParameters = wereSetAfter(map.parameters, parameters?.values ?? {}, firstVersion);
       const current = clusterSettingsOf(map);
+      const settings = typeof change === "function" ? change(current) : change;
       const fields = Object.keys(settings) as (keyof ClusterSettings)[];
       // An operator's choice is stored even if it is the present value, or the upgrade would replace it.
       const unset = unsetSafeSettings(map);

@@ -1,5 +1,6 @@
-import { REQUEST_MS_MAX } from "../../base/index.ts";
+import { REQUEST_MS_MAX, type Rules, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import { parseUser } from "../../execution/acl/index.ts";
 import {
   type ErrorReply,
   err,
@@ -59,6 +60,20 @@ const UNKNOWN: ErrorReply = errorReply(
   "the ACL change may or may not take effect; check with ACL LIST",
 );
 const NOT_DONE: Reply = noEffectError("CLUSTERDOWN", "The ACL change timed out and had no effect");
+
+const DATABASES_NOT_YET = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "The ACL rules db= and resetdbs need format level 10.").message,
+);
+
+/** Makes a change fail if it gives a user rules that some node might be unable to read. */
+export const withinLevel =
+  (change: ChangeUsers, rules: () => Rules): ChangeUsers =>
+  (users) => {
+    const list = change(users);
+    if ("kind" in list || rules().restrictsDatabases) return list;
+    const isTooNew = (user: UserInfo): boolean => !users.includes(user) && parseUser(user).databases !== undefined;
+    return list.some(isTooNew) ? DATABASES_NOT_YET : list;
+  };
 
 /** The order of the users has no meaning. */
 function areSame(some: readonly UserInfo[], others: readonly UserInfo[]): boolean {

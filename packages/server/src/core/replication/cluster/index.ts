@@ -132,6 +132,7 @@ export {
   RESP_PORT_MODES,
   type RespPortMode,
   SAFE_SETTINGS,
+  type SettingsChange,
   unsetSafeSettings,
 } from "./settings.ts";
 export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecommendation } from "./shard-count.ts";

@@ -254,3 +254,6 @@ export function parseClusterSetting(name: string, text: string): Partial<Cluster
   const parsed = CLUSTER_SETTINGS[field].syntax.parse(text);
   return typeof parsed === "string" ? parsed : { [field]: parsed.value };
 }
+
+/** A function computes the new values from the current ones, and is called again after a concurrent change. */
+export type SettingsChange = Partial<ClusterSettings> | ((current: ClusterSettings) => Partial<ClusterSettings>);

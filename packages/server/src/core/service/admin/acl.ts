@@ -1,4 +1,4 @@
-import { latin1, latin1Bytes, USER_RULES_BYTES_MAX, utf8, utf8Bytes } from "../../base/index.ts";
+import { latin1, latin1Bytes, REQUEST_LIMITS, USER_RULES_BYTES_MAX, utf8, utf8Bytes } from "../../base/index.ts";
 import {
   type AccessLogEntry,
   categoryNames,
@@ -133,13 +133,14 @@ function deleteUsers(args: readonly Uint8Array[], { node }: AdminSources): Reply
 function getUser(args: readonly Uint8Array[], { access }: AdminSources): Reply {
   const user = access.users.get(latin1(args[0] as Uint8Array));
   if (user === undefined) return NIL;
-  const { flags, passwords, commands, keys, channels } = describeUser(user);
+  const { flags, passwords, commands, keys, channels, databases } = describeUser(user);
   return map([
     ["flags", set(flags.map(bulk))],
     ["passwords", array(passwords.map(bulk))],
     ["commands", bulk(commands)],
     ["keys", bulk(keys)],
     ["channels", bulk(channels)],
+    ["databases", bulk(databases)],
     ["selectors", array([])],
   ]);
 }
@@ -164,7 +165,8 @@ function generatePassword([requested, ...more]: readonly Uint8Array[], { access 
   return bulk(hex.slice(0, digits));
 }
 
-function dryRun(args: readonly Uint8Array[], { access }: AdminSources): Reply {
+/** As in Valkey, the command is checked in the caller's database. */
+function dryRun(args: readonly Uint8Array[], { database }: Caller, { access }: AdminSources): Reply {
   const [userBytes, nameBytes, ...commandArgs] = args as [Uint8Array, Uint8Array, ...Uint8Array[]];
   const user = access.users.get(latin1(userBytes));
   if (user === undefined) return err(`User '${quotedName(userBytes)}' not found`);
@@ -174,7 +176,7 @@ function dryRun(args: readonly Uint8Array[], { access }: AdminSources): Reply {
     command?.subcommands === undefined || first === undefined ? command : findSubcommand(command, first);
   if (named === undefined) return err(`Command '${quotedName(nameBytes)}' not found`);
   if (!arityFits(named, commandArgs.length)) return wrongArity(named.name);
-  const denial = denialOf(user, named, commandArgs);
+  const denial = denialOf(user, named, commandArgs, REQUEST_LIMITS, database);
   return denial === undefined ? OK : { type: "bulk", bytes: utf8Bytes(denialText(user, denial, true)) };
 }
 
@@ -207,7 +209,7 @@ const logEntry = (entry: AccessLogEntry, nowMs: number): Reply =>
 export const aclHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   "acl|cat": categories,
   "acl|deluser": (args) => deleteUsers(args, sources),
-  "acl|dryrun": (args) => dryRun(args, sources),
+  "acl|dryrun": (args, caller) => dryRun(args, caller, sources),
   "acl|genpass": (args) => generatePassword(args, sources),
   "acl|getuser": (args) => getUser(args, sources),
   "acl|list": () => array([...sources.access.users.values()].map((user) => bulk(userLine(user)))),

@@ -5,12 +5,13 @@ import {
   err,
   errorReply,
   type NodeHandlers,
+  normalizeEventSetting,
   OK,
   quotedName,
   type Reply,
   SYNTAX_ERROR,
 } from "../../execution/commands/index.ts";
-import { clusterSettingsOf, formatClusterSettings } from "../../replication/cluster/index.ts";
+import { type ClusterSettings, clusterSettingsOf, formatClusterSettings } from "../../replication/cluster/index.ts";
 import { type AdminSources, type Caller, modeFor, seesSingleServer } from "./sources.ts";
 
 /** Patterns are truncated to this length. No useful pattern for a setting's name is longer. */
@@ -74,9 +75,17 @@ function set(args: readonly Uint8Array[], caller: Caller, sources: AdminSources)
     else
       node.pubsub.confirmEventSetting(CONFIRMATION_MS_MAX, (isSafe) => asyncReply.complete(isSafe ? OK : NOT_IN_FORCE));
   };
-  node.changeSettings(change.cluster ?? {}, complete, caller.isStandbyWriter, parameters);
+  const edit = caller.user?.onlyAddsEvents === true ? withEvents(change.cluster?.notifyKeyspaceEvents) : change.cluster;
+  node.changeSettings(edit ?? {}, complete, caller.isStandbyWriter, parameters);
   return asyncReply;
 }
+
+/** Adds classes of events, and keeps those that other applications rely on. */
+const withEvents =
+  (added = "") =>
+  ({ notifyKeyspaceEvents }: ClusterSettings): Partial<ClusterSettings> => ({
+    notifyKeyspaceEvents: normalizeEventSetting(notifyKeyspaceEvents + added) as string,
+  });
 
 const NOT_IN_FORCE = errorReply(
   "INDETERMINATE",

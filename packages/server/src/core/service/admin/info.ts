@@ -166,6 +166,7 @@ function statsFields({ clients, sinceReset, access, pubsub, tracking }: AdminSou
     ["acl_access_denied_cmd", access.log.counts.command],
     ["acl_access_denied_key", access.log.counts.key],
     ["acl_access_denied_channel", access.log.counts.channel],
+    ["acl_access_denied_db", access.log.counts.database],
     ["closed_idle_connections", counts.closedIdle],
     ["closed_slow_connections", counts.closedSlow],
     ["client_query_buffer_limit_disconnections", counts.closedStalled],

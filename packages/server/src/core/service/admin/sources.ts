@@ -132,6 +132,7 @@ export interface Caller {
   readonly id: number;
   /** Undefined if the client has not authenticated and does not have to. */
   readonly user: User | undefined;
+  readonly database: number;
   /** From CLIENT SETINFO, or empty. */
   readonly libraryName: string;
   /** True if the client is connected to the cluster port. */

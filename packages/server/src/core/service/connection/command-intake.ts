@@ -259,7 +259,7 @@ export class CommandIntake {
     if (tooLarge !== undefined) return this.#reject(spec, args, tooLarge);
     const client = this.#client;
     if (client.user?.unrestricted !== true) {
-      const denied = checkPermission(client, this.#shared, spec, args);
+      const denied = checkPermission(client, this.#shared, spec, args, this.#transactions?.database);
       if (denied !== undefined) return this.#reject(spec, args, denied);
     }
     if (spec !== undefined) client.spelling = spellingOf(parser.source, parser.argStart(nameAt), parser.argEnd(nameAt));

@@ -1,4 +1,5 @@
 import { counterStart, LEADER_WAIT_MS } from "../../base/index.ts";
+import { hasAllDatabases } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ServerInfo } from "../admin/index.ts";
 import { allowsSubscriptions, checkPermission } from "./checks/index.ts";
@@ -84,6 +85,8 @@ export class Connections extends SharedState {
       const isLockedOut = updatedUser === undefined || (client.needsPassword && updatedUser.nopass);
       if (isLockedOut && user !== undefined) client.revokeAccess();
       else if (updatedUser !== undefined && subscriber !== undefined && !allowsSubscriptions(updatedUser, subscriber))
+        client.revokeAccess();
+      else if (updatedUser !== undefined && client.tracker?.options.mode === "bcast" && !hasAllDatabases(updatedUser))
         client.revokeAccess();
       else client.user = updatedUser;
       if (client.user !== user) this.#unblockIfDenied(client);

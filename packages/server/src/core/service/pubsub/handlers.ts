@@ -10,6 +10,7 @@ import {
   slot as toSlot,
   utf8Bytes,
 } from "../../base/index.ts";
+import { databaseOfChannel, mayUseDatabase } from "../../execution/acl/index.ts";
 import {
   bulk,
   crossSlot,
@@ -127,15 +128,18 @@ function redirected(node: NodeApi, { redirect }: PubSubClient, channels: readonl
   return movedTo(node, slot, node.shardOf(slot));
 }
 
-export function channelList(pubsub: PubSub, sharded: boolean): (args: readonly Uint8Array[]) => Reply {
-  return (args) => {
+export function channelList(
+  pubsub: PubSub,
+  sharded: boolean,
+): (args: readonly Uint8Array[], client?: Receiver) => Reply {
+  return (args, client) => {
     if (args.length > 1) return wrongForm("PUBSUB", sharded ? "shardchannels" : "channels");
     const glob = new Glob(args[0] === undefined ? "*" : latin1(args[0].subarray(0, CHANNEL_BYTES_MAX)));
     const items: Reply[] = [];
     let bytes = 0;
     for (const name of pubsub.channels(sharded)) {
       if (glob.steps > CHANNELS_STEPS_MAX) return TOO_EXPENSIVE;
-      if (!glob.matches(name)) continue;
+      if (!glob.matches(name) || !mayUseDatabase(client?.user, databaseOfChannel(name))) continue;
       bytes += name.length;
       if (bytes > CHANNEL_NAMES_BYTES_MAX) return TOO_MUCH;
       items.push(bulk(latin1Bytes(name)));

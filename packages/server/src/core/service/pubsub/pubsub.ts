@@ -1,4 +1,5 @@
 import { assert, Glob, KIB, keyOfMapKey, latin1, latin1Bytes, MIB, mapKeyOf } from "../../base/index.ts";
+import { databaseOfChannel, mayUseDatabase } from "../../execution/acl/index.ts";
 import {
   AsyncReply,
   type ErrorReply,
@@ -13,7 +14,7 @@ import { DeliveryBacklog } from "./delivery-backlog.ts";
 import { mayGetEvents, mayGetMisses } from "./event-channels.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage, pushOf } from "./pushed-message.ts";
-import { Audience, type Subscriber, type SubscriptionKind } from "./subscriber.ts";
+import { Audience, type Receiver, type Subscriber, type SubscriptionKind } from "./subscriber.ts";
 import { SubscriptionHold } from "./subscription-hold.ts";
 import { type WaitingClient, WaitingClients } from "./waiting-clients.ts";
 
@@ -308,15 +309,11 @@ export class PubSub implements LocalSubscribers {
    * get it, because they would leave the proxy for the node that it names.
    */
   announce(channel: Uint8Array, message: Uint8Array): void {
-    const send = ({ members }: Audience, reply: Reply): number => {
-      const direct = [...members].filter(({ proxyToken }) => proxyToken === undefined);
-      const pushed = new PushedMessage(reply);
-      for (const receiver of direct) {
-        receiver.catchUp();
-        receiver.push(pushed, false);
-      }
-      return direct.length;
-    };
+    const send = ({ members }: Audience, reply: Reply): number =>
+      pushNow(
+        [...members].filter(({ proxyToken }) => proxyToken === undefined),
+        reply,
+      );
     if (this.#deliver(false, channel, message, { send }) > 0) this.#node.requestIteration();
   }
 
@@ -326,19 +323,30 @@ export class PubSub implements LocalSubscribers {
     if (byName.size === 0 && (sharded || this.#patterns.size === 0)) return 0;
     const name = latin1(channel);
     const audience = byName.get(mapKeyOf(name));
+    const database = sharded ? undefined : databaseOfChannel(name);
+    const send = (to: Audience, reply: Reply): number =>
+      database === undefined ? sender.send(to, reply) : this.#sendEvent(to, reply, database);
     let own: Uint8Array | undefined;
     let received = 0;
     if (audience !== undefined) {
       own = message.slice();
-      received += sender.send(audience, pushOf(sharded ? "smessage" : "message", channel.slice(), own));
+      received += send(audience, pushOf(sharded ? "smessage" : "message", channel.slice(), own));
     }
     if (sharded) return received;
     for (const pattern of this.#patterns.values()) {
       if (!pattern.glob.matches(name)) continue;
       own ??= message.slice();
-      received += sender.send(pattern.audience, pushOf("pmessage", pattern.bytes, channel.slice(), own));
+      received += send(pattern.audience, pushOf("pmessage", pattern.bytes, channel.slice(), own));
     }
     return received;
+  }
+
+  /** A keyspace notification reaches only the subscribers whose users may access its database. */
+  #sendEvent(audience: Audience, message: Reply, database: number): number {
+    const mayReceive = ({ user }: Receiver): boolean => mayUseDatabase(user, database);
+    for (const member of audience.members)
+      if (!mayReceive(member)) return pushNow([...audience.members].filter(mayReceive), message);
+    return this.send(audience, message);
   }
 
   /** Sends the message to the audience's present members, and returns their number. Its bytes must not change. */
@@ -351,6 +359,16 @@ export class PubSub implements LocalSubscribers {
     } else this.backlog.add(audience, message);
     return count;
   }
+}
+
+/** Gives the message to some members of an audience, after what the backlog has for them. Returns their number. */
+function pushNow(receivers: readonly Receiver[], message: Reply): number {
+  const pushed = new PushedMessage(message);
+  for (const receiver of receivers) {
+    receiver.catchUp();
+    receiver.push(pushed, false);
+  }
+  return receivers.length;
 }
 
 const costOf = (name: string): number => name.length + SUBSCRIPTION_OVERHEAD_BYTES;

@@ -1,3 +1,4 @@
+import type { User } from "../../execution/acl/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -17,6 +18,7 @@ export interface Receiver {
   readonly publicId: number;
   readonly name: string;
   readonly resp: RespVersion;
+  readonly user?: User | undefined;
   /** It is set if the client is behind a proxy. */
   readonly proxyToken?: string | undefined;
   readonly socket: { readonly remoteAddress: string };

@@ -1,6 +1,7 @@
 import { RespError } from "@sherd/client";
 import { latin1Bytes, SherdError, USER_RULES_BYTES_MAX, utf8 } from "../../../core/base/index.ts";
 import {
+  ADDS_EVENTS,
   changeRules,
   hashPasswordModifier,
   impliedDenials,
@@ -93,7 +94,7 @@ export class UserCheck {
 /** Leaves out the rules of another kind of server that this one would refuse, where that allows nothing more. */
 export function rulesFor({ topology }: Store, given: readonly string[]): string[] {
   const rules = topology.kind === "sherd" ? withoutUnsupportedGrants(given) : given;
-  const needless = new Set(topology.kind === "sherd" ? [] : rules.flatMap(impliedDenials));
+  const needless = new Set(topology.kind === "sherd" ? [] : [ADDS_EVENTS, ...rules.flatMap(impliedDenials)]);
   // A user and a selector begin with all databases, and only Valkey 9.1 and later list that.
   return rules.filter((rule) => rule !== "alldbs" && !needless.has(rule));
 }

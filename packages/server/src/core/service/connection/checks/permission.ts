@@ -1,4 +1,4 @@
-import { AUTH_FAILURES_MAX, keyOfMapKey } from "../../../base/index.ts";
+import { AUTH_FAILURES_MAX, keyOfMapKey, REQUEST_LIMITS } from "../../../base/index.ts";
 import { denialOf, denialText, isAlwaysAllowed, prefixDenialOf, type User } from "../../../execution/acl/index.ts";
 import {
   type CommandSpec,
@@ -48,12 +48,13 @@ function isRecoveryStep(spec: CommandSpec | undefined, [first]: readonly Uint8Ar
 const userForRecovery = (client: Client, { access, node }: SharedState): User | undefined =>
   client.needsPassword || node.map.nodes.size === 0 ? undefined : access.lastKnownAnonymousUser;
 
-/** Returns an error if the client may not run the command. */
+/** Returns an error if the client may not run the command in this database. */
 export function checkPermission(
   client: Client,
   shared: SharedState,
   spec: CommandSpec | undefined,
   args: readonly Uint8Array[],
+  database: number = client.database,
 ): ErrorReply | undefined {
   const user = client.user ?? (isRecoveryStep(spec, args, shared) ? userForRecovery(client, shared) : undefined);
   const [first] = args;
@@ -70,13 +71,13 @@ export function checkPermission(
   if (client.transaction?.isInRound === true && spec?.name === "exec") return undefined;
   if (spec === proxyCommands.await) {
     const awaited = parseAwait(args);
-    return awaited && checkPermission(client, shared, awaited.spec, awaited.args);
+    return awaited && checkPermission(client, shared, awaited.spec, awaited.args, database);
   }
   // An unknown command gets its own error later.
   if (named === undefined) return undefined;
   let denial: ReturnType<typeof denialOf>;
   try {
-    denial = denialOf(user, named, args);
+    denial = denialOf(user, named, args, REQUEST_LIMITS, database);
   } catch (error) {
     return shared.node.exceptions.contain(error, "arguments", named.name);
   }

@@ -1,4 +1,5 @@
 import { assert, latin1, latin1Bytes, type Rule } from "../../../base/index.ts";
+import { databaseOfChannel, mayUseDatabase } from "../../../execution/acl/index.ts";
 import { array, bulk, integer, OK, type Reply, verbatim } from "../../../execution/commands/index.ts";
 import type { ClientStatisticsSource } from "../../admin/index.ts";
 import { channelList, subscriberCounts } from "../../pubsub/index.ts";
@@ -27,7 +28,7 @@ export interface AllNodesCommand {
     clients: ClientStatisticsSource,
   ): Reply;
   /** No part is an error. */
-  merge(parts: readonly Part[], args: readonly Uint8Array[]): Reply;
+  merge(parts: readonly Part[], args: readonly Uint8Array[], caller: Client): Reply;
 }
 
 export function partOf(reply: Reply): Part {
@@ -45,7 +46,8 @@ const nameList = (names: Iterable<string>): Reply => array(Array.from(names, (na
 
 const channels = (sharded: boolean): AllNodesCommand => ({
   run: (args, { pubsub }) => channelList(pubsub, sharded)(args),
-  merge: (parts) => nameList(union(parts)),
+  merge: (parts, _, { user }) =>
+    nameList([...union(parts)].filter((name) => mayUseDatabase(user, databaseOfChannel(name)))),
 });
 
 const subscribers = (sharded: boolean): AllNodesCommand => ({

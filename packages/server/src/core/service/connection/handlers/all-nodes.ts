@@ -112,7 +112,7 @@ export class AllNodes {
     return isWaiting ? undefined : this.#merge(call, [own], new Set());
   }
 
-  #merge({ name, command, args }: Call, parts: readonly Part[], silentNodes: ReadonlySet<NodeId>): Reply {
+  #merge({ name, command, args, client }: Call, parts: readonly Part[], silentNodes: ReadonlySet<NodeId>): Reply {
     const { map, peerClients } = this.#shared.node;
     if (this.coversInEveryMode(name, args) && (parts.length < map.nodes.size || peerClients.obstacle() !== undefined))
       return this.#missedNodes(silentNodes);
@@ -126,7 +126,7 @@ export class AllNodes {
       return command.hasEffect === true ? errorReply("INDETERMINATE", text) : noEffectError("TRYAGAIN", text);
     }
     const failed = parts.find((part) => typeof part === "object" && "error" in part);
-    return failed === undefined ? command.merge(parts, args) : err(failed.error);
+    return failed === undefined ? command.merge(parts, args, client) : err(failed.error);
   }
 
   /** A node without a link has usually stopped, but it may be running behind a partition, with its clients. */

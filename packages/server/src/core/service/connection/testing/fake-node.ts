@@ -75,9 +75,11 @@ import {
 import { idleStatusModel } from "../../../node/testing/status-model.ts";
 import {
   type ClusterMap,
+  clusterSettingsOf,
   editMap,
   type NodeInfo,
   type ParameterValues,
+  type SettingsChange,
   type ShardInfo,
 } from "../../../replication/cluster/index.ts";
 import type { Row } from "../../../storage/store/index.ts";
@@ -468,12 +470,13 @@ export class FakeNode implements NodeApi {
   }
 
   changeSettings(
-    settings: NonNullable<ClusterMap["settings"]>,
+    change: SettingsChange,
     complete: (reply: Reply) => void,
     _isStandbyWriter?: boolean,
     parameters?: ParameterValues,
   ): void {
     const { version } = this.map;
+    const settings = typeof change === "function" ? change(clusterSettingsOf(this.map)) : change;
     this.map = editMap(this.map, { expected: version, settings, parameters }, version + 1);
     complete(OK);
   }

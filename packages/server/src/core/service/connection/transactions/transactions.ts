@@ -134,6 +134,11 @@ export class Transactions implements TransactionState {
     return this.#multi !== undefined;
   }
 
+  /** The database of the next queued command, or undefined outside a transaction. */
+  get database(): number | undefined {
+    return this.#multi?.database;
+  }
+
   get isInRound(): boolean {
     return this.#isRound && this.#multi !== undefined;
   }
