@@ -53,7 +53,7 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
   }
 
   function client(name: string): Redis {
-    const url = textOf(name, "app.env").trim().replace("REDIS_URL=", "").replace(/6379$/, `${proxyPort}`);
+    const url = textOf(name, "app.env").trim().replace("REDIS_URL=", "").replace(":6379", `:${proxyPort}`);
     const redis = new Redis(url, { maxRetriesPerRequest: null });
     // The proxy may not listen yet, and ioredis then tries again.
     redis.on("error", () => {});
@@ -115,11 +115,22 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
     await Promise.all([once(worker, "completed"), queue.add("welcome", {})]);
     expect(await queue.getWorkers()).toHaveLength(1);
     await worker.close();
-    await redis.select(1);
-    for (const line of ["INFO", "KEYS *", "FLUSHDB", "PUBLISH news 1", "CLIENT SETNAME web", "CONFIG GET databases"])
+    for (const line of [
+      "INFO",
+      "KEYS *",
+      "PUBLISH news 1",
+      "CLIENT SETNAME web",
+      "CONFIG GET databases",
+      "MODULE LIST",
+    ])
       await redis.call(...(line.split(" ") as [string]));
+    // Spring Session sends the first, and asynq and aiocache drop the user name.
+    await redis.config("SET", "notify-keyspace-events", "Egx");
+    await redis.auth(textOf("operator", "passwords", "app").trim());
+    expect(await redis.call("ACL", "WHOAMI")).toBe("app");
+    expect(await output("redis-cli cluster getkeysinslot 12714 5")).toBe("greeting");
     expect(await output("redis-cli acl log")).toBe("");
-    for (const line of ["FLUSHALL", "ACL LIST", "CONFIG SET timeout 1", "MONITOR", "CLUSTER JOIN-TOKEN"])
+    for (const line of ["FLUSHALL", "SELECT 14", "ACL LIST", "CONFIG SET timeout 1", "MONITOR", "CLUSTER JOIN-TOKEN"])
       await expect(redis.call(...(line.split(" ") as [string]))).rejects.toThrow("NOPERM");
   });
 
@@ -163,7 +174,13 @@ describe.runIf(process.platform === "linux")("a cluster from sherd init", { time
     expect(await install("d")).toMatchObject({ code: 0, output: "sherd is running.\n" });
     await output('sherd acl load "$1" && sherd wait --ready', folder("billing", "user.acl"));
     expect(await output(`redis-cli -h ${addressOf("d")} get greeting`)).toBe("archived");
-    expect(await client("billing").call("ACL", "WHOAMI")).toBe("billing");
+    const billing = client("billing");
+    expect(await billing.call("ACL", "WHOAMI")).toBe("billing");
+    await billing.set("invoice", "1");
+    expect(await billing.keys("*")).toEqual(["invoice"]);
+    expect(await billing.flushdb()).toBe("OK");
+    await expect(billing.select(0)).rejects.toThrow("NOPERM");
+    expect(await client("app").get("greeting")).toBe("archived");
     const status = await output("sherd status");
     expect(status).toMatch(/^d +ready/m);
     expect(status).not.toContain("aclFile");

@@ -206,13 +206,13 @@ test.skipIf(isSkipped)("a FLUSHALL is undone, and only the job that was running 
 
   // BullMQ would wait for half a minute, until these keys have expired.
   const old = await dial(cluster, "node-1");
-  for (const line of ["SELECT 1", `DEL bull:mails:${running.id}:lock bull:mails:stalled-check`]) await ask(old, line);
+  for (const line of ["SELECT 15", `DEL bull:mails:${running.id}:lock bull:mails:stalled-check`]) await ask(old, line);
   function QuickWorker(...[name, work, options]: Parameters<Shop["startWorker"]>): Worker {
     return shop.startWorker(name, work, { ...options, stalledInterval: 200 });
   }
   const { connection, sendMail } = shop;
   const worker = runInNewContext(`${program}`, { Worker: QuickWorker, connection, sendMail }) as Worker;
-  const oldQueue = new Queue("mails", { connection: { ...connection, db: 1 } });
+  const oldQueue = new Queue("mails", { connection: { ...connection, db: 15 } });
   onTestFinished(() => oldQueue.close());
   await drained(oldQueue);
   await worker.close();

@@ -35,12 +35,12 @@ withServers("Valkey's users move to sherd in a file or an export, and from there
   expect(await sherd("acl", "load", aclFile, "--url", ours.url)).toMatchObject(exits(0, /selectors/));
   expect(await ours.ask("ACL DELUSER web")).toBe("1");
 
-  await valkey.ask("ACL SETUSER zone db=1");
+  await valkey.ask("ACL SETUSER zone db=1 +select");
   expect(await transfer("there", valkey, ours)).toMatchObject(exits(0, /user web: selectors/));
   expect(await ours.ask("ACL DRYRUN web GET a")).toBe('"OK"');
   expect(await ours.ask("ACL DRYRUN web GET b")).toContain("no permissions");
   expect(await ours.ask("ACL DRYRUN web SHERD.ARCHIVE MAP")).toContain("no permissions");
-  expect(await ours.ask("ACL GETUSER zone")).toContain("db=1");
+  expect(await ours.ask("ACL DRYRUN zone SELECT 0")).toContain("database 0");
   // Redis has no rules for databases.
   await ours.ask("ACL DELUSER zone");
 

@@ -1,12 +1,14 @@
-/** The frameworks in docs/use/frameworks.md work with the preset (needs PyPI and npm). */
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+/** The frameworks in docs/use/frameworks.md work with what `sherd init` hands out (needs PyPI and npm). */
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
+import { freePorts, SHERD_CLI, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { NO_PYPI, NO_REGISTRY, pythonMissing, run } from "../harness/external-programs.ts";
+import { FakeHost } from "../harness/fake-host.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const PAGE = here("../../docs/use/frameworks.md");
@@ -25,7 +27,30 @@ async function place(): Promise<{ host: string; respPort: string; clusterPort: s
   return { host: node.host, respPort: `${node.respPort}`, clusterPort: `${node.clusterPort}` };
 }
 
-test("Django's cache and sessions", TIMEOUT, async ({ skip }) => {
+/** Starts a cluster of `sherd init` with its proxy, and returns the URLs of the first client and of a further one. */
+async function urlsOfInit(): Promise<string[]> {
+  const top = directory();
+  const folder = (...names: string[]): string => join(top, "setup", ...names);
+  const [port] = (await freePorts(1)) as [number];
+  // The reserved port also makes the address unique, so the node can use the default ports.
+  const address = `127.${port >> 8}.${port & 255}.1`;
+  expect(await sherd("init", folder(), "--hosts", `a=${address}`, "--backup", "/srv/b")).toMatchObject({ code: 0 });
+  expect(await sherd("init", folder(), "--add-client", "billing")).toMatchObject({ code: 0 });
+  const variables = { SHERD_MEMORY_MIB: "512", SHERD_PROXY_OPTIONS: `--listen 127.0.0.1:${port}` };
+  for (const [name, args] of Object.entries({ a: ["--new-cluster"], app: [] })) {
+    const host = new FakeHost(join(top, name), SHERD_CLI);
+    onTestFinished(() => host.stop());
+    expect(await host.install(folder(name), args, variables)).toMatchObject({ code: 0 });
+  }
+  const script = '. "$0/operator/env"; "$1" wait --ready; "$1" acl load "$0/billing/user.acl"';
+  const loaded = await run("sh", ["-ec", script, folder(), SHERD_CLI]);
+  expect(loaded, loaded.output).toMatchObject({ code: 0 });
+  const urlOf = (name: string): string =>
+    readFileSync(folder(name, "app.env"), "utf8").trim().replace("REDIS_URL=", "");
+  return ["app", "billing"].map((name) => urlOf(name).replace(":6379", `:${port}`));
+}
+
+test("Django's cache and sessions, and aiocache", TIMEOUT, async ({ skip }) => {
   const why = await pythonMissing();
   if (why !== undefined) skip(`not run: there is no ${why}`);
   const venv = directory();
@@ -34,9 +59,10 @@ test("Django's cache and sessions", TIMEOUT, async ({ skip }) => {
   const installed = await run(join(venv, "bin", "pip"), ["install", "--quiet", "-r", requirements]);
   if (installed.code !== 0 && NO_PYPI.test(installed.output)) skip("not run: they cannot be had from PyPI here");
   expect(installed, installed.output).toMatchObject({ code: 0 });
-  const { host, respPort } = await place();
-  const ended = await run(join(venv, "bin", "python"), [here("../compat/python/frameworks.py"), PAGE, host, respPort]);
-  expect(ended, ended.output).toMatchObject({ code: 0 });
+  for (const url of await urlsOfInit()) {
+    const ended = await run(join(venv, "bin", "python"), [here("../compat/python/frameworks.py"), PAGE, url]);
+    expect(ended, ended.output).toMatchObject({ code: 0 });
+  }
 });
 
 test("connect-redis with a cluster client", TIMEOUT, async ({ skip }) => {

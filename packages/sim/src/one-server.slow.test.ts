@@ -5,14 +5,17 @@ import { admitNode, emptyMap, type RespPortMode } from "sherd/core/replication/c
 import { Settings } from "sherd/core/service/admin";
 import { expect, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
+import type { Setup } from "./harness.ts";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
+import { LAST_RELEASE_DIRECTORY } from "./upgrade.ts";
 import { ClientConnection } from "./workload/connection.ts";
 
 const sha256 = (data: string | Uint8Array): Buffer => createHash("sha256").update(data).digest();
 
-function start(respPortMode: RespPortMode) {
+function start(respPortMode: RespPortMode, setup: Setup = {}) {
   const scenario = new Scenario(76n, {
+    ...setup,
     spares: 1,
     serverInfoOf: (name) => ({
       respPortMode,
@@ -164,4 +167,14 @@ test.each(PORTS)("in the mode %s (cluster port: %s), CLIENT KILL USER reaches al
   scenario.isolate(hosts[1]);
   scenario.runFor(10_000);
   expect(killWorkers()).toEqual([missing(`${hosts[1].name}, ${hosts[2].name}`), [true, false, false]]);
+});
+
+test("rules for databases wait for the upgrade from level 9", () => {
+  const { scenario, hosts, open } = start("single", { newDirectoryLevels: LAST_RELEASE_DIRECTORY });
+  const client = open(hosts[0]);
+  expect(client.ask("ACL SETUSER b db=1")).toContain("SHERD_LEVEL_NOT_YET");
+  expect(client.ask("ACL SETUSER b alldbs")).toContain("OK");
+  hosts[0].process?.run(() => expect(hosts[0].node?.finishUpgrade([])).toBeUndefined());
+  scenario.runFor(5_000);
+  expect(client.ask("ACL SETUSER b db=1")).toContain("OK");
 });

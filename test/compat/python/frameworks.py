@@ -1,13 +1,14 @@
 """The settings for Python in docs/use/frameworks.md, used as applications use them.
 
-Usage: frameworks.py PAGE HOST RESP_PORT
+Usage: frameworks.py PAGE URL
 """
 
+import asyncio
 import re
 import sys
 import unittest
 
-PAGE, HOST, RESP_PORT = sys.argv[1:4]
+PAGE, URL = sys.argv[1:3]
 
 
 def settings():
@@ -16,7 +17,7 @@ def settings():
         blocks = re.findall(r"^```python\n(.*?)^```$", page.read(), re.MULTILINE | re.DOTALL)
     for block in blocks:
         names = {}
-        exec(block.replace("127.0.0.1", HOST).replace("6379", RESP_PORT), names)
+        exec(block.replace("redis://127.0.0.1:6379", URL), names)
         yield names
 
 
@@ -57,6 +58,19 @@ class Frameworks(unittest.TestCase):
         session.save()
         self.assertEqual(SessionStore(session.session_key)["user"], 1)
         session.flush()
+
+    def test_aiocache(self):
+        """It drops the user name of the URL."""
+        from aiocache import Cache
+
+        async def use():
+            async with Cache.from_url(URL) as cache:
+                await cache.set("a", {"x": 1})
+                self.assertEqual(await cache.get("a"), {"x": 1})
+                await cache.clear()
+                self.assertIsNone(await cache.get("a"))
+
+        asyncio.run(use())
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ interface InitOptions {
   readonly renew?: true;
   readonly addHost?: string;
   readonly addClient?: string;
+  readonly share?: string;
 }
 
 /** Returns a path below the setup's directory, quoted for a shell. */
@@ -40,7 +41,12 @@ export function register(program: Command): void {
         "addClient",
       ]),
     )
-    .addOption(new Option("--add-client <name>", "add a folder for a further application").conflicts(creating))
+    .addOption(
+      new Option("--add-client <name>", "add a folder for a further application, with a database of its own").conflicts(
+        creating,
+      ),
+    )
+    .option("--share <client>", "with --add-client: use the database of that client, and so share its keys")
     .action((directory: string, options: InitOptions) =>
       runSubcommand(async () => {
         process.stdout.write(`${(await run(directory, options)).join("\n")}\n`);
@@ -51,6 +57,8 @@ export function register(program: Command): void {
 
 async function run(directory: string, options: InitOptions): Promise<string[]> {
   if (directory === "") throw new SherdError("SHERD_CONFIG_INVALID", "The name of the directory is empty.");
+  if (options.share !== undefined && options.addClient === undefined)
+    throw new SherdError("SHERD_CONFIG_INVALID", "--share needs --add-client.");
   // The help and the shell's completion load every command, and should not load the X.509 library.
   const setup = await import("../setup/index.ts");
   const warn = (warning: string): void => void process.stderr.write(`warning: ${warning}\n`);
@@ -59,8 +67,8 @@ async function run(directory: string, options: InitOptions): Promise<string[]> {
   const path: PathOf = (...names) => setup.shellWord(join(shown, ...names));
   if (options.renew) return afterRenewal(await setup.renewSetup(context), path);
   if (options.addClient !== undefined) {
-    await setup.addClient(context, options.addClient);
-    return afterClient(options.addClient, path);
+    const added = await setup.addClient(context, options.addClient, options.share);
+    return afterClient(options.addClient, added, path);
   }
   if (options.addHost !== undefined) {
     const [host, ...more] = setup.parseHosts(options.addHost, "--add-host");
@@ -119,8 +127,8 @@ const afterHost = (name: string, path: PathOf): string[] => [
   "  sherd wait --ready && sherd status",
 ];
 
-const afterClient = (name: string, path: PathOf): string[] => [
-  `Wrote ${path(name)}. Create its user in the running cluster:`,
+const afterClient = (name: string, { setup }: Outcome, path: PathOf): string[] => [
+  `Wrote ${path(name)}, for database ${setup.databases?.[name] ?? 0}. Create its user in the running cluster:`,
   `  . ${path("operator", "env")}`,
   `  sherd acl load ${path(name, "user.acl")}`,
   "Then copy the folder to the application's hosts, and run its installer there. Its file app.env has the REDIS_URL.",

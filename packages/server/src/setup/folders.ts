@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { ACCESS_VARIABLES, ARCHIVE_VARIABLE, URL_VARIABLE } from "../daemon/client-variables.ts";
 import { type ClusterFileNode, formatClusterFile } from "../planning/cluster-file.ts";
 import { type Authority, newKey, type Subject } from "./certificates.ts";
+import { databaseOfClient } from "./client-databases.ts";
 import { clientComposeFile, hostComposeFile } from "./compose-file.ts";
 import { deployFile, INSTALLED, unitValue } from "./deploy-files.ts";
 import { envFile } from "./env-file.ts";
@@ -99,8 +100,10 @@ async function writeClient(setup: Setup, name: string, issuing: Issuing): Promis
   writeServiceEnv(setup, folder, PROXY_USER, {});
   const password = passwordOf(setup, name);
   const address = unitValue("sherd-proxy.socket", "ListenStream");
-  keepOrCreate(join(folder, "app.env"), () => envFile({ REDIS_URL: `redis://${name}:${password}@${address}` }));
-  keepOrCreate(join(folder, "user.acl"), () => aclLine(name, password));
+  const database = databaseOfClient(setup, name);
+  const path = database === undefined || database === 0 ? "" : `/${database}`;
+  keepOrCreate(join(folder, "app.env"), () => envFile({ REDIS_URL: `redis://${name}:${password}@${address}${path}` }));
+  keepOrCreate(join(folder, "user.acl"), () => aclLine(name, password, database));
   replaceFile(join(folder, "compose.yaml"), clientComposeFile());
   writeInstaller(setup, folder, ["sherd-proxy.service", "sherd-proxy.socket"], { role: "client", name });
 }

@@ -348,9 +348,30 @@ describe("an addition", () => {
     const outside = changed(before, after).filter((name) => !name.startsWith("billing/"));
     expect(outside).toEqual(["operator/passwords/billing", "operator/setup.json"]);
     const password = read("operator/passwords/billing").trim();
-    expect(read("billing/app.env")).toBe(`REDIS_URL=redis://billing:${password}@127.0.0.1:6379\n`);
+    expect(read("billing/app.env")).toBe(`REDIS_URL=redis://billing:${password}@127.0.0.1:6379/14\n`);
     await addClient(context, "billing");
     expect(files()).toEqual(after);
+  });
+
+  test("of a client gives it a database of its own while there is one, or the one that it is to share", async () => {
+    const { context, read } = await created();
+    const databasesOf = (name: string) => / db=(\S+) /.exec(read(`${name}/user.acl`))?.[1];
+    const record = join(context.directory, "operator", "setup.json");
+    const withDatabases = (databases: unknown): void =>
+      writeFileSync(record, JSON.stringify({ ...JSON.parse(read("operator/setup.json")), databases }));
+    await addClient(context, "billing");
+    await addClient(context, "shop");
+    await addClient(context, "reports", "billing");
+    expect(["app", "billing", "shop", "reports"].map(databasesOf)).toEqual(["0", "14", "13", "14"]);
+    expect(read("operator/users.acl")).toMatch(/^user app .* db=0 /m);
+    await expect(addClient(context, "shop", "app")).rejects.toThrow("has another database");
+    await expect(addClient(context, "late", "nobody")).rejects.toThrow("is no client");
+    withDatabases(Object.fromEntries(Array.from({ length: 15 }, (_, at) => [`c${at}`, at])));
+    await expect(addClient(context, "late")).rejects.toThrow("add --share CLIENT");
+    withDatabases(undefined);
+    const warnings: string[] = [];
+    await addClient({ ...context, warn: (text) => void warnings.push(text) }, "late");
+    expect(warnings.join()).toContain("acl setuser app db=0");
   });
 
   test.for([

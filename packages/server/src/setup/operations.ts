@@ -11,6 +11,7 @@ import { belongsToVolume } from "../platform/disk/index.ts";
 import type { BackupLocation } from "./backup-location.ts";
 import { deriveAuthority } from "./ca-rotation.ts";
 import { CERTIFICATE_MS } from "./certificates.ts";
+import { databaseForNewClient, databaseOfClient, unrestrictedClients } from "./client-databases.ts";
 import { writeFolders } from "./folders.ts";
 import { withoutClashes } from "./host-changes.ts";
 import { hostsOf } from "./host-roles.ts";
@@ -97,7 +98,15 @@ export function createSetup(context: Context, hosts: readonly NamedHost[], backu
     const shards = defaultShards("redis", nodes.length, replicas);
     const file = { cluster: randomBytes(20).toString("hex"), begun: true, preset: "redis", shards, replicas, nodes };
     const cluster = withAssignment(checkClusterFile(file, "The cluster"));
-    const setup = { directory, cluster, backup, archiver: names[0] as string, retired: [], clients: [FIRST_CLIENT] };
+    const setup = {
+      directory,
+      cluster,
+      backup,
+      archiver: names[0] as string,
+      retired: [],
+      clients: [FIRST_CLIENT],
+      databases: { [FIRST_CLIENT]: 0 },
+    };
     prepareDirectory(directory);
     if (replicas < REPLICAS_DEFAULT) warn("With fewer than three hosts, the cluster stops when any of them fails.");
     if (hosts.some(({ host }) => isLoopbackHost(host)))
@@ -159,17 +168,28 @@ export function addHost(context: Context, added: NamedHost): Promise<Outcome> {
 
 /**
  * The client's user is not added to the hosts' ACL file, so that it can be changed or deleted without a warning from the
- * nodes. Adding the same client again completes its folder.
+ * nodes. Adding the same client again completes its folder. It gets a database of its own, or that of `sharedWith`.
  */
-export function addClient(context: Context, name: string): Promise<Outcome> {
+export function addClient(context: Context, name: string, sharedWith?: string): Promise<Outcome> {
   return writing(context.directory, async () => {
     const before = readRecord(context.directory);
-    if (name !== FIRST_CLIENT && before.clients.includes(name)) return derive(before, context, false);
+    if (name !== FIRST_CLIENT && before.clients.includes(name)) {
+      if (
+        sharedWith !== undefined &&
+        databaseForNewClient(before, sharedWith) !== (databaseOfClient(before, name) ?? 0)
+      )
+        throw invalid(`--share: the client ${name} exists, and has another database. Choose another name.`);
+      return derive(before, context, false);
+    }
     checkNewName(name, [...RESERVED_USERS, ...takenNames(before)], "--add-client");
     if (before.clients.length >= CLIENTS_MAX)
       throw invalid(`--add-client: a setup has at most ${CLIENTS_MAX} clients.`);
     authorityOf(before);
-    const setup = { ...before, clients: [...before.clients, name] };
+    const database = databaseForNewClient(before, sharedWith);
+    const warning = sharedWith === undefined ? unrestrictedClients(before, database) : undefined;
+    if (warning !== undefined) context.warn(warning);
+    const databases = { ...before.databases, [name]: database };
+    const setup = { ...before, clients: [...before.clients, name], databases };
     recordClient(setup, name);
     return derive(setup, context, false);
   });

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { SherdError } from "../core/base/index.ts";
+import { DATABASES, SherdError } from "../core/base/index.ts";
 import { syncDirectory } from "../daemon/durable-file.ts";
 import {
   type ClusterFile,
@@ -31,6 +31,8 @@ export interface Setup {
   /** The hosts that have left this cluster (see `hostsOf`). */
   readonly retired: readonly string[];
   readonly clients: readonly string[];
+  /** The database of each client that has been given one. */
+  readonly databases?: Readonly<Record<string, number>> | undefined;
 }
 
 /** Leaves room for other users below the cluster's limit of 1,000. */
@@ -54,14 +56,15 @@ const recordSchema = z.strictObject({
   // A new cluster, as after the loss of all nodes, may use the names again.
   retired: z.strictObject({ cluster: z.string(), hosts: z.array(nameSchema) }).optional(),
   clients: z.array(nameSchema).max(CLIENTS_MAX),
+  databases: z.record(nameSchema, z.int().min(0).lt(DATABASES)).optional(),
 });
 
 export const operatorPath = ({ directory }: Pick<Setup, "directory">, ...names: string[]): string =>
   join(directory, OPERATOR, ...names);
 
-function recordText({ backup, archiver, clients, cluster: { cluster }, retired: hosts }: Setup): string {
+function recordText({ backup, archiver, clients, databases, cluster: { cluster }, retired: hosts }: Setup): string {
   const retired = hosts.length === 0 ? undefined : { cluster, hosts };
-  return `${JSON.stringify({ backup, archiver, clients, retired }, undefined, 2)}\n`;
+  return `${JSON.stringify({ backup, archiver, clients, databases, retired }, undefined, 2)}\n`;
 }
 const passwordLine = (): string => `${newPassword()}\n`;
 const pemFile = (path: string): PemFile => ({ path, text: readSetupFile(path) });
@@ -73,7 +76,7 @@ export async function createRecord(setup: Setup, nowMs: number): Promise<void> {
     privateFolder(folder);
     privateFolder(join(folder, "passwords"));
     const lines = [OPERATOR, BACKUP_USER, PROXY_USER, ...setup.clients].map((user) =>
-      aclLine(user, keepOrCreate(join(folder, "passwords", user), passwordLine).trim()),
+      aclLine(user, keepOrCreate(join(folder, "passwords", user), passwordLine).trim(), setup.databases?.[user]),
     );
     replaceFile(join(folder, "users.acl"), NO_DEFAULT_USER + lines.join(""));
     keepOrCreate(join(folder, "ca.key"), newKey);

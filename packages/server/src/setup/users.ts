@@ -1,5 +1,6 @@
 /** The ACL users of a setup, and their passwords. */
 import { createHash, randomBytes } from "node:crypto";
+import { ADDS_EVENTS } from "../core/execution/acl/index.ts";
 import { BACKUP_USER, OPERATOR, PROXY_USER } from "./names.ts";
 
 /** The unit for nightly backups logs in as the archiver's user too. */
@@ -14,18 +15,20 @@ const RULES: ReadonlyMap<string, string> = new Map([
 
 /**
  * Libraries need much of `@dangerous`: most send INFO, and Django's cache also KEYS and FLUSHDB. Of `@admin`, a client
- * gets three commands that only read, such as CLIENT LIST for BullMQ's `getWorkers`.
+ * gets four commands that only read, such as CLIENT LIST for BullMQ's `getWorkers`. Spring Session turns keyspace
+ * notifications on. All databases share the functions, so a client cannot remove them all.
  */
-const CLIENT_RULES = "~* &* +@all -@admin -flushall -swapdb -migrate +client|list +config|get +role";
+const CLIENT_RULES = `+@all -@admin -flushall -swapdb -migrate -function|flush -function|restore +client|list +config|get +role +module|list ${ADDS_EVENTS}`;
 
 /** Returns 256 random bits as hex digits, which need no quoting in a URL or a shell. */
 export const newPassword = (): string => randomBytes(32).toString("hex");
 
 export const hashOf = (password: string): string => createHash("sha256").update(password).digest("hex");
 
-/** Returns the user's line of an ACL file, which has only the hash of the password. */
-export function aclLine(user: string, password: string): string {
-  return `user ${user} on #${hashOf(password)} ${RULES.get(user) ?? CLIENT_RULES}\n`;
+/** Returns the user's line of an ACL file, which has only the hash of the password. `database` confines a client. */
+export function aclLine(user: string, password: string, database?: number): string {
+  const clientRules = `~* &* ${database === undefined ? "" : `db=${database} `}${CLIENT_RULES}`;
+  return `user ${user} on #${hashOf(password)} ${RULES.get(user) ?? clientRules}\n`;
 }
 
 export const NO_DEFAULT_USER = "user default off resetchannels -@all\n";

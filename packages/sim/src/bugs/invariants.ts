@@ -51,6 +51,7 @@ export const INVARIANTS = [
   "memory does not depend on a replica's backlog",
   "a backlog stays within the room of the WAL",
   "a lane gives a client only the rights of its home",
+  "a script uses only its user's databases",
   "a lane uses its client's database",
   "lanes keep the order of a pipeline",
   "a round publishes what its client would, in order",

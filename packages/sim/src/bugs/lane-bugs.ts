@@ -1,5 +1,6 @@
 import { latin1 } from "sherd/core/base";
 import { ROUND_LIMIT } from "sherd/core/execution/commands";
+import { RedisCalls } from "sherd/core/execution/scripting";
 import { SessionFeature } from "sherd/core/execution/state-machine";
 import { RedisProxy } from "sherd/core/proxy";
 import { LaneAccess, Upstream } from "sherd/core/proxy/client";
@@ -120,6 +121,17 @@ const staged = withProfile(LANES, [
     what: "after ACL SETUSER, the proxy compares the leaders with an earlier view of the home",
     make: () => patched(Site, () => ({ onAdministration() {} })),
     breaks: "a lane gives a client only the rights of its home",
+  },
+  {
+    name: "script-ignores-databases",
+    what: "the replicas do not check the databases of a script's calls",
+    make: () =>
+      patched(RedisCalls, ({ begin }) => ({
+        begin(run, budget) {
+          begin.call(this, { ...run, user: run.user && { ...run.user, databases: undefined } }, budget);
+        },
+      })),
+    breaks: "a script uses only its user's databases",
   },
   {
     name: "lane-splits-ordered-reads",

@@ -22,6 +22,7 @@ export const LANES = "lanes";
 
 const OWN_RIGHTS = "a lane gives a client only the rights of its home";
 const OWN_DATABASE = "a lane uses its client's database";
+const APART = "a script uses only its user's databases";
 const IN_ORDER = "lanes keep the order of a pipeline";
 const NEVER_LATE = "an abandoned write never takes effect after a later one";
 const ONCE = "a write through a proxy takes effect once";
@@ -40,6 +41,7 @@ const REPEATS = 8;
 const ELEMENT = "x".repeat(40_000);
 const PUBLISH_ARGUMENT = "redis.call('publish','news',ARGV[1])";
 const APPEND_TO_ARGUMENT = "return(redis.call('append',ARGV[1],'1'))";
+const SET_IN_DATABASE = "redis.call('select',ARGV[1])return(redis.call('set',KEYS[1],'tenant'))";
 
 function textOf(reply: RespValue): string {
   if (reply instanceof RespError) return reply.kind;
@@ -98,6 +100,7 @@ class Run extends Harness {
     this.#revokeRights(this.#layout, admin);
     this.#refuseRound(this.#layout);
     this.#setFirstPassword(this.#layout, admin);
+    this.#confineScript(this.#layout, admin);
     this.checkReplicas();
     return this.#replies;
   }
@@ -247,6 +250,25 @@ class Run extends Harness {
     for (let count = 0; count < REPEATS; count += 1) this.#expect(OWN_RIGHTS, stranger, [read], "NOAUTH");
     this.#setUp(stranger, "auth secret");
     this.#repeatUntilOnLanes(stranger, read);
+  }
+
+  /** Only the replicas can check which database a script selects. */
+  #confineScript({ far }: Layout, admin: Client): void {
+    this.#setUp(admin, "acl setuser tenant on >secret +@all ~* db=1");
+    this.#setUp(admin, `set ${far}confined admin`);
+    const tenant = this.#connect("auth tenant secret");
+    const script = (database: number): string => `eval ${SET_IN_DATABASE} 1 ${far}confined ${database}`;
+    this.#expect(APART, tenant, ["select 1", script(1)], "OK");
+    this.#repeatUntilOnLanes(tenant, script(1));
+    this.#expect(APART, tenant, [script(0)], "ERR");
+    this.#expect(APART, admin, [`get ${far}confined`], "admin");
+    // A blocked command ends when its user loses the database.
+    const pop = [`blpop ${far}none 0`];
+    this.#send(tenant, pop);
+    this.runFor(DELAY_MS);
+    this.#setUp(admin, "acl setuser tenant db=2");
+    const [reply] = this.#take(tenant, pop);
+    if (reply !== "NOPERM") throw new Violation(OWN_RIGHTS, `${pop.join()} got ${reply}`);
   }
 
   #newUser(admin: Client, name: string, keys: string): Client {

@@ -30,6 +30,7 @@ export {
 export { LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 export { LuaRuntimes } from "./lua-runtimes.ts";
 export type { ScriptEffect, ShardMessage } from "./redis-calls.ts";
+export { RedisCalls } from "./redis-calls.ts";
 export { ScriptClock } from "./script-clock.ts";
 export { NOSCRIPT_ERROR, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
 export { StoredLibraries } from "./stored-libraries.ts";
