@@ -6,7 +6,6 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { type AddressInfo, createServer, isIP, type Server } from "node:net";
 import { SherdError } from "../core/base/index.ts";
-import { isLoopback } from "./exposure.ts";
 
 export type Addresses = readonly [string, ...string[]];
 
@@ -30,7 +29,7 @@ export async function localAddressesOf(host: string, warn?: (text: string) => vo
     // A host that is out of ephemeral ports still has the address.
     if (error === undefined || error.code === "EADDRINUSE") local.push(address);
     // `localhost` often includes ::1 although IPv6 is off. A link-local address comes without its interface.
-    else if (!(await isLoopback(address)) && !address.startsWith("fe80:")) others.push(address);
+    else if (address !== "::1" && !address.startsWith("fe80:")) others.push(address);
   }
   const [first, ...rest] = local;
   if (first === undefined) return [host];

@@ -25,11 +25,10 @@ import { exitCodeOf } from "./exit-code.ts";
 import { dataPaths } from "./identity.ts";
 import { identityConfigOf } from "./identity-config.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
-import { chooseListenHosts, type ListenChoice } from "./listen-hosts.ts";
-import { type Addresses, localAddressesOf } from "./local-addresses.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
+import { listenHostsOf } from "./node-listen-hosts.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog } from "./node-log.ts";
-import { describeAddresses, socketText, usableListenHost, withFreePorts } from "./ports.ts";
+import { describeAddresses, socketText, withFreePorts } from "./ports.ts";
 import { followStart, type StartProgress } from "./start-progress.ts";
 import { printError } from "./stderr.ts";
 import { onStopSignals, terminalSignals } from "./stop-signals.ts";
@@ -142,7 +141,9 @@ async function run(
     file === undefined || joins ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
   const asked = { ...addressesOf(planned), ...options.addresses };
   // Failed attempts must not raise the boot counter, by which the cluster recognizes an outdated directory.
-  const listenHosts = await listenHostsOf(options, asked.host, file, users, warnings);
+  const peers = seedsOf(file, options).map(hostOfSocket);
+  const request = { host: asked.host, peers, tls: options.tls, hasPasswords: hasPasswords(users ?? []) };
+  const listenHosts = await listenHostsOf(options.listenHost, request, (warning) => warnings.push(warning));
   const [listenHost, ...furtherListenHosts] = listenHosts;
   const [addresses] = (await withFreePorts([asked], listenHosts)) as [NodeAddresses];
   const directory = await openDataDirectory(join(options.data, options.name), file, options.name);
@@ -184,25 +185,6 @@ async function run(
       lifecycle.restart(() => serve(configForRestart(config, directory), startNode, lifecycle, Date.now())),
   };
   await serve(config, startNode, lifecycle, startedAtMs);
-}
-
-/** Adds to `warnings` if other hosts cannot reach the node. */
-async function listenHostsOf(
-  options: NodeOptions,
-  host: string,
-  file: ClusterFile | undefined,
-  users: NodeConfig["users"],
-  warnings: string[],
-): Promise<Addresses> {
-  const peers = seedsOf(file, options).map(hostOfSocket);
-  const choice: ListenChoice =
-    options.listenHost === undefined
-      ? await chooseListenHosts({ host, peers, tls: options.tls, hasPasswords: hasPasswords(users ?? []) })
-      : { hosts: [options.listenHost] };
-  if (choice.warning !== undefined) warnings.push(choice.warning);
-  const local = await Promise.all(choice.hosts.map((one) => localAddressesOf(one, (text) => warnings.push(text))));
-  const [first = host, ...others] = new Set(local.flat());
-  return [await usableListenHost(first), ...others];
 }
 
 /** Strips the port, and the brackets of an IPv6 address. */
