@@ -1,4 +1,6 @@
 /** The event log records commands once, by every route and on every node. */
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { register } from "../../packages/server/src/cli/events.ts";
 import { runCli } from "../../packages/server/src/cli/testing/run-cli.ts";
@@ -28,7 +30,7 @@ async function eventsOf(cluster: TestCluster): Promise<Record<string, string>[]>
     .trim()
     .split("\n")
     .map((line) => JSON.parse(line) as Record<string, string>)
-    .filter(({ address }) => address !== undefined);
+    .filter(({ outcome }) => outcome !== undefined);
 }
 
 async function sendByEveryRoute(cluster: TestCluster, name: string): Promise<void> {
@@ -88,11 +90,16 @@ test("commands are recorded once by every route and node, and survive a restart 
   expect(await ask(admin, "SHERD.EVENTS", "COUNT", "x")).toContain("COUNT must be");
   expect(await ask(admin, "SHERD.EVENTS", "KIND", "x")).toContain("KIND must be");
 
+  const copiedFlushes = (): string =>
+    globSync(join(cluster.dataOf("node-1"), "logs/events/copies/*.flushdb.json"))
+      .map((path) => readFileSync(path, "utf8"))
+      .join();
+  await expect.poll(() => copiedFlushes().match(/FLUSHDB SYNC/g), { timeout: 30_000 }).toHaveLength(2);
   await cluster.terminate("node-3");
   expect(cluster.log("node-3")).toMatch(/"event":"swapdb","user":"admin","address":"127.*"done".*"SWAPDB 0 1"/);
   const partial = await sherdEvents(cluster, "--kind", "flushdb", "--count", "1");
   expect(partial).toMatchObject({ code: 1, err: expect.stringContaining("node-3") });
-  expect(partial.out).toMatch(/^TIME.*\n\S+ +node-2 +- +flushdb +admin +\S+ +done +FLUSHDB SYNC \(database 0\)\n$/);
+  expect(partial.out).toMatch(/^TIME.*\n\S+ +node-3 +- +flushdb +admin +\S+ +done +FLUSHDB SYNC \(database 0\)\n$/);
   await cluster.start("node-3");
   await expect.poll(() => eventsOf(cluster), { timeout: 30_000 }).toEqual(events);
   expect((await sherdEvents(cluster)).out).toMatch(/node-3 has started.*node-3 is shutting down/s);

@@ -25,7 +25,7 @@ async function serve(times: Record<string, number>, missing: readonly string[]):
 }
 
 test("the events that the first node cannot collect come from the other nodes of the URL, each once", async () => {
-  const nodes = [await serve({ a: 3, b: 2 }, ["c", "d"]), await serve({ c: 4, b: 2, d: 1 }, ["a"])];
+  const nodes = [await serve({ a: 3, b: 2, c: 0 }, ["c", "d"]), await serve({ c: 4, b: 2, d: 1 }, ["a"])];
   const { code, out, err } = await runCli(register, ["events", "--json", "--url", `sherd://${nodes.join(",")}`]);
   expect([code, err, out.match(/(?<="node":")\w/g)]).toEqual([0, "", ["c", "a", "b", "d"]]);
 });

@@ -1,13 +1,13 @@
-import { ClientError, RespError, type RespValue } from "@sherd/client";
+import { ClientError } from "@sherd/client";
 import { type Command, Option } from "commander";
-import { META_GROUP, SherdError, utf8 } from "../core/base/index.ts";
+import { SherdError } from "../core/base/index.ts";
 import { EVENT_KINDS, EVENTS_READ_DEFAULT, EVENTS_READ_MAX } from "../core/service/event-log/index.ts";
 import type { RespAddress } from "../remote/address.ts";
-import { errorReplyText } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { table } from "../terminal/text-table.ts";
 import { resolveCluster } from "./admin/address.ts";
 import { addJsonOption, type ReportOptions } from "./admin/report.ts";
+import { askForEvents, cellsOf, type Fields, HEADINGS, type Listing } from "./events/listing.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
 import { integerIn } from "./options/options.ts";
@@ -15,35 +15,35 @@ import { integerIn } from "./options/options.ts";
 interface Options extends ConnectionOptions, ReportOptions {
   readonly count: number;
   readonly kind?: string;
-}
-
-/** The fields of one event in the reply of SHERD.EVENTS. */
-type Fields = Readonly<Partial<Record<string, string | number>>>;
-
-interface Listing {
-  readonly events: readonly Fields[];
-  readonly missing: readonly string[];
+  readonly follow?: boolean;
+  readonly cursorFile?: string;
 }
 
 export function register(program: Command): void {
   addJsonOption(addConnectionOptions(program.command("events"), "resp"), "print one JSON object per event")
-    .description("show the cluster's event log, newest first; exits with 1 if a node's events are missing")
+    .description("show the cluster's event log, newest first; exits with 1 if a node is unreachable")
     .option("--count <number>", "most events to show", integerIn(1, EVENTS_READ_MAX), EVENTS_READ_DEFAULT)
     .addOption(new Option("--kind <name>", "show only events of this kind").choices(EVENT_KINDS))
-    .action((options: Options) => runSubcommand(() => show(options)));
+    .addOption(new Option("--follow", "print all kept events, oldest first, and then each new one").conflicts("count"))
+    .addOption(
+      new Option("--cursor-file <path>", "follow from the position in this file, and keep it up to date")
+        .implies({ follow: true })
+        .conflicts("count"),
+    )
+    .action((options: Options) =>
+      runSubcommand(() => (options.follow === true ? keepShowing(options) : show(options))),
+    );
+}
+
+async function keepShowing(options: Options): Promise<ExitCode> {
+  const { follow } = await import("./events/follow.ts");
+  return follow(resolveCluster(options, "reads"), options);
 }
 
 async function ask(address: RespAddress, options: Options): Promise<Listing> {
   const { openConnection } = await import("../remote/resp.ts");
   const connection = await openConnection(address);
-  const filter = options.kind === undefined ? [] : ["KIND", options.kind];
-  const reply = await connection
-    .call(["SHERD.EVENTS", "COUNT", `${options.count}`, ...filter])
-    .finally(() => connection.destroy());
-  if (reply instanceof RespError)
-    throw new SherdError("SHERD_OPERATION_FAILED", `The event log cannot be read: ${errorReplyText(reply)}.`);
-  const [, items, , missing] = reply as [RespValue, RespValue[][], RespValue, Uint8Array[]];
-  return { events: items.map(fieldsOf), missing: missing.map(utf8) };
+  return askForEvents(connection, options).finally(() => connection.destroy());
 }
 
 /** A node collects only from its side of a partition, so the other named nodes are asked for what it lacks. */
@@ -54,8 +54,12 @@ async function collect(options: Options): Promise<Listing> {
     if (missing.length === 0) break;
     try {
       const more = await ask(await resp(), options);
-      events = events
-        .concat(more.events.filter(({ node }) => missing.includes(`${node}`)))
+      // A node's own events replace the copies of them.
+      const reached = new Set<unknown>(missing.filter((name) => !more.missing.includes(name)));
+      const kept = events.filter(({ node }) => !reached.has(node));
+      const known = new Set(kept.map(({ node }) => node));
+      events = kept
+        .concat(more.events.filter(({ node }) => !known.has(node)))
         .sort(({ time: left }, { time: right }) => Date.parse(`${right}`) - Date.parse(`${left}`))
         .slice(0, options.count);
       missing = missing.filter((name) => more.missing.includes(name));
@@ -72,27 +76,11 @@ async function show(options: Options): Promise<ExitCode> {
   const lines = options.json === true ? events.map((event) => JSON.stringify(event)) : textOf(events);
   process.stdout.write(lines.map((line) => `${line}\n`).join(""));
   if (missing.length === 0) return EXIT.ok;
-  process.stderr.write(`The events of these nodes are missing, because they are unreachable: ${missing.join(", ")}.\n`);
+  process.stderr.write(
+    `The latest events of these nodes may be missing, because they are unreachable: ${missing.join(", ")}.\n`,
+  );
   return EXIT.no;
 }
 
-function fieldsOf(pairs: readonly RespValue[]): Fields {
-  const fields: Record<string, string | number> = {};
-  for (let at = 0; at < pairs.length; at += 2) {
-    const [name, value] = [utf8(pairs[at] as Uint8Array), pairs[at + 1]];
-    if (name === "time" || name === "since") fields[name] = new Date(Number(value)).toISOString();
-    else fields[name] = value instanceof Uint8Array ? utf8(value) : Number(value);
-  }
-  return fields;
-}
-
-function textOf(events: readonly Fields[]): string[] {
-  if (events.length === 0) return ["No events."];
-  const rows = events.map(({ time, node, kind, user, address, outcome, shard, text, count, error }) => [
-    ...[time, node, shard === META_GROUP ? "meta" : shard, kind, user, address, outcome].map(
-      (cell) => `${cell ?? "-"}`,
-    ),
-    [text, count === 1 ? "" : ` (${count} times)`, error === undefined ? "" : `: ${error}`].join(""),
-  ]);
-  return table([["TIME", "NODE", "SHARD", "KIND", "USER", "ADDRESS", "OUTCOME", "EVENT"], ...rows]);
-}
+const textOf = (events: readonly Fields[]): string[] =>
+  events.length === 0 ? ["No events."] : table([[...HEADINGS], ...events.map(cellsOf)]);

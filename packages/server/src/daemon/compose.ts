@@ -19,7 +19,7 @@ import { type Node, openNode, TickClock } from "../core/node/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
 import { type ClusterMap, type NodeInfo, OUTDATED, SavedMap } from "../core/replication/cluster/index.ts";
 import { laneOf } from "../core/replication/messages/index.ts";
-import { EventLog } from "../core/service/event-log/index.ts";
+import { type EventLog } from "../core/service/event-log/index.ts";
 import { openStore, type Store } from "../core/storage/store/index.ts";
 import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
 import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
@@ -33,10 +33,10 @@ import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { controlMemory, engineLimits, logOptions, storeLimits } from "./budget-wiring.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
-import { EventFiles, recordStart, recordStop } from "./event-log/index.ts";
+import { type EventService, openEventLog, openEventService, recordStart, recordStop } from "./event-log/index.ts";
 import { checkExposure, reliesOnPasswords, startsWithPasswords } from "./exposure.ts";
 import { loadsGrpcOnDemand, openFronts } from "./fronts.ts";
-import { BOOTSTRAPPED, checkNotOutdated, dataPaths, REMOVED } from "./identity.ts";
+import { BOOTSTRAPPED, checkNotOutdated, REMOVED } from "./identity.ts";
 import { joinOrBootstrap } from "./join.ts";
 import { CLOSE_MS_MAX, CLOSE_SLOW_MS } from "./limits.ts";
 import { MembershipMarker } from "./membership-marker.ts";
@@ -76,6 +76,7 @@ interface Parts {
   readonly peers: Peers;
   readonly node: Node;
   readonly memory: MemoryController;
+  readonly eventService: EventService;
   readonly parameterVersions: ReadonlyMap<string, number>;
 }
 
@@ -98,7 +99,7 @@ export const startNode: StartNode = async (config) => {
       parts.node,
       parts.tls,
       parts.memory,
-      parts.env.eventLog,
+      parts.eventService,
       compaction,
       parts.parameterVersions,
     );
@@ -211,19 +212,13 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   recordStart(env.eventLog, config.name, config.bootCounter);
   cleanup.add("the event of the stop", () => recordStop(env.eventLog, config.name));
   const opened = { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };
-  return { ...opened, parameterVersions };
+  return { ...opened, parameterVersions, eventService: openEventService(opened, cleanup) };
 }
 
 /** After a crash in between, the next start removes the permit. The other order would leave neither a permit nor a member. */
 function recordBootstrap({ joinState }: NodeConfig, disk: Disk): void {
   disk.writeFile(BOOTSTRAPPED, new Uint8Array(0));
   joinState?.removePermit();
-}
-
-function openEventLog(env: Env, dataDirectory: string, cleanup: CleanupStack): EventLog {
-  const files = new EventFiles(join(dataPaths(dataDirectory).logs, "events"), env);
-  cleanup.add("the event log", () => files.close());
-  return new EventLog(env, files.load(), (name, events) => files.save(name, events));
 }
 
 function openRaftCore(env: Env, { raftBytes }: MemoryBudget): RaftCore {
@@ -261,7 +256,7 @@ function flushStore(store: Store, scheduler: IterationScheduler): Promise<void> 
 }
 
 async function openNodeOn(
-  parts: Omit<Parts, "parameterVersions" | "scheduler" | "engine" | "peers" | "node" | "memory"> & {
+  parts: Omit<Parts, "parameterVersions" | "eventService" | "scheduler" | "engine" | "peers" | "node" | "memory"> & {
     readonly events: EventForwarder;
     readonly operationTable: OperationTable;
     readonly bootstrapped: boolean;
@@ -418,6 +413,7 @@ class ComposedNode implements RunningNode {
         this.#checkDisk();
         void rescue.poll();
         void setup.poll();
+        parts.eventService.poll(this.#isReady);
       }
       checkReady();
     });

@@ -5,7 +5,6 @@ import type { Node } from "../core/node/index.ts";
 import { CONNECTIONS_MAX } from "../core/service/admin/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
-import { type EventLog } from "../core/service/event-log/index.ts";
 import {
   type CallOptions,
   type FinishedCall,
@@ -23,7 +22,7 @@ import {
 import { AMPLE_OPEN_FILES, descriptorShares } from "../platform/descriptors.ts";
 import { peerStatusFetcher } from "./ask-peer.ts";
 import { openConsole } from "./console/index.ts";
-import { EventCollector } from "./event-log/index.ts";
+import { type EventService } from "./event-log/index.ts";
 import type { NodeConfig } from "./node-config.ts";
 import type { NodeTls } from "./tls.ts";
 import { VERSION } from "./version.ts";
@@ -96,7 +95,7 @@ export async function openFronts(
   node: Node,
   tls: NodeTls,
   budgetUse: BudgetUse,
-  eventLog: EventLog,
+  events: EventService,
   controlFullCompaction: FullCompactionControl,
   parameterVersions: ReadonlyMap<string, number>,
 ): Promise<Fronts> {
@@ -111,7 +110,6 @@ export async function openFronts(
     socketLimit,
     onExportFailed: (error) => logger.warn({ component: "front", error }, "the export for SYNC failed"),
   });
-  const events = new EventCollector(node, node.components.queries, eventLog);
   const connections: Connections = new Connections(node, {
     ...configuredServerInfo(config),
     reliesOnPasswords: config.reliesOnPasswords,
@@ -125,6 +123,7 @@ export async function openFronts(
     budgetUse,
   });
   const { access, serverInfo } = connections;
+  access.onLogin = (login) => events.logins.add(login);
   node.components.collector.respPortMode = () => serverInfo.respPortMode;
   node.components.collector.reportedRole = config.reportedRole ?? "all";
   const grpc = new GrpcStatistics();

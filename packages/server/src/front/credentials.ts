@@ -40,6 +40,8 @@ export function userFor(
   args: readonly Uint8Array[],
 ): User | Refusal {
   const user = authenticate(node, access, requester);
+  // `authRefusalOf` has already seen a gRPC call.
+  if (requester.protocol !== "gRPC") reportLogin(access, requester, user);
   if (typeof user === "string" || user.unrestricted) return user;
   const denial = denialOf(user, spec, args);
   if (denial === undefined) return user;
@@ -59,7 +61,12 @@ export function authRefusalOf(
   requester: Requester,
 ): "unauthenticated" | "loading" | undefined {
   const user = authenticate(node, access, requester);
+  reportLogin(access, requester, user);
   return typeof user === "string" ? user : undefined;
+}
+
+function reportLogin(access: Access, { authorization, address, protocol }: Requester, user: User | Refusal): void {
+  if (authorization !== undefined && typeof user !== "string") access.onLogin?.({ user: user.name, address, protocol });
 }
 
 function authenticate(node: NodeApi, access: Access, requester: Requester): User | "unauthenticated" | "loading" {

@@ -42,9 +42,7 @@ function EventList({ kind }: { readonly kind: string }) {
   return (
     <>
       <Failure error={error} />
-      {missing.length > 0 && (
-        <p class="failure">The events of {missing.join(", ")} are missing. Each node keeps its own.</p>
-      )}
+      {missing.length > 0 && <p class="failure">The latest events of {missing.join(", ")} may be missing.</p>}
       {events.length === 0 ? (
         <Empty>No events.</Empty>
       ) : (

@@ -14,6 +14,7 @@ export const EVENT_LEVELS = {
   "index-discarded": "warn",
   "index-failed": "error",
   users: "info",
+  logins: "info",
   "login-failures": "warn",
   settings: "info",
   members: "info",

@@ -2,7 +2,7 @@ import type { Node } from "../../core/node/index.ts";
 import type { Connections } from "../../core/service/connection/index.ts";
 import { ConsolePolicy, HISTORY_SAMPLE_MS, History, Reporter } from "../../core/service/console/index.ts";
 import { consoleRoutes, type ExtraRoutes, type GrpcStatistics } from "../../front/index.ts";
-import { type EventCollector } from "../event-log/index.ts";
+import { type EventService } from "../event-log/index.ts";
 import type { NodeConfig } from "../node-config.ts";
 import { ReportCollector } from "./report-collector.ts";
 import { NodeConsole } from "./service.ts";
@@ -19,7 +19,7 @@ export function openConsole(
   node: Node,
   connections: Connections,
   grpc: GrpcStatistics,
-  events: EventCollector,
+  events: EventService,
 ): OpenConsole {
   const { queries, host } = node.components;
   const { slotLoad } = host;

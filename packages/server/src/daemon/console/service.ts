@@ -15,7 +15,7 @@ import {
 import { EVENT_KINDS, isEventKind } from "../../core/service/event-log/index.ts";
 import { userFor } from "../../front/credentials.ts";
 import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
-import { type EventCollector } from "../event-log/index.ts";
+import { type EventService } from "../event-log/index.ts";
 import type {
   ClusterAction,
   ClusterView,
@@ -68,13 +68,13 @@ export class NodeConsole implements ConsoleService {
   readonly #connections: Connections;
   readonly #policy: ConsolePolicy;
   readonly #collector: ReportCollector;
-  readonly #eventCollector: Pick<EventCollector, "collect">;
+  readonly #eventCollector: Pick<EventService, "collect">;
 
   constructor(
     connections: Connections,
     policy: ConsolePolicy,
     collector: ReportCollector,
-    events: Pick<EventCollector, "collect">,
+    events: Pick<EventService, "collect">,
   ) {
     this.#node = connections.node;
     this.#connections = connections;

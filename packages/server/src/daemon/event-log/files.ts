@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { mkdir, rename, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RateLimitedLog } from "../../core/base/index.ts";
@@ -12,6 +12,15 @@ import { parseEvents } from "./schema.ts";
 /** The pause between two rounds of writes, which limits the disk work that a flood of events causes. */
 const SAVE_PAUSE_MS = 200;
 const SUFFIX = ".json";
+const UNREADABLE = "a file of the event log cannot be read, so its events are left out";
+
+type Parser<Event> = (json: unknown) => Event[] | undefined;
+
+function eventsIn<Event>(text: string, parse: Parser<Event>): Event[] {
+  const events = parse(JSON.parse(text));
+  if (events === undefined) throw new Error("it is not a list of events");
+  return events;
+}
 
 /** Keeps each list of the event log in a file, which is replaced atomically in the background. */
 export class EventFiles {
@@ -29,16 +38,29 @@ export class EventFiles {
 
   load(): LoggedEvent[] {
     if (!existsSync(this.#directory)) return [];
-    const readEvents = (path: string): LoggedEvent[] => {
-      const events = parseEvents(JSON.parse(readFileSync(path, "utf8")));
-      if (events === undefined) throw new Error("it is not a list of events");
-      return events;
-    };
+    const readEvents = (path: string): LoggedEvent[] => eventsIn(readFileSync(path, "utf8"), parseEvents);
     return this.#readOrWarn(this.#directory, (path) => readdirSync(path))
       .filter((name) => name.endsWith(SUFFIX))
       .flatMap((name) => this.#readOrWarn(join(this.#directory, name), readEvents));
   }
 
+  /** Like `load`, but it lets other work run between the files. It never rejects. */
+  async loadInBackground<Event>(parse: Parser<Event>, onList: (events: Event[]) => void): Promise<void> {
+    const names = await readdir(this.#directory).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") this.#warn(UNREADABLE, this.#directory, error);
+      return [];
+    });
+    for (const name of names.filter((one) => one.endsWith(SUFFIX))) {
+      const path = join(this.#directory, name);
+      try {
+        onList(eventsIn(await readFile(path, "utf8"), parse));
+      } catch (error) {
+        this.#warn(UNREADABLE, path, error);
+      }
+    }
+  }
+
+  /** An empty list removes its file. */
   save(listName: string, events: readonly LoggedEvent[]): void {
     this.#unsaved.set(listName, events);
     if (!this.#isSaving) void this.#saveInRounds();
@@ -67,6 +89,10 @@ export class EventFiles {
     for (const [name, events] of lists) {
       const path = join(this.#directory, name + SUFFIX);
       try {
+        if (events.length === 0) {
+          await rm(path, { force: true });
+          continue;
+        }
         await mkdir(this.#directory, { recursive: true });
         await writeFile(path + TEMP_SUFFIX, `${JSON.stringify(events)}\n`, { flush: !skipsSyncs() });
         await rename(path + TEMP_SUFFIX, path);
@@ -81,7 +107,7 @@ export class EventFiles {
     try {
       return read(path);
     } catch (error) {
-      this.#warn("a file of the event log cannot be read, so its events are left out", path, error);
+      this.#warn(UNREADABLE, path, error);
       return [];
     }
   }

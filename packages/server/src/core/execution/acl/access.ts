@@ -10,6 +10,17 @@ const DEFAULT: StoredUser = { name: DEFAULT_USER, rules: DEFAULT_USER_RULES };
 /** The form of the passwords of ACL GENPASS and `sherd init`. Nobody can guess their 256 bits. */
 const GENERATED_PASSWORD = /^[0-9a-f]{64}$/;
 
+/** A client has presented valid credentials. */
+export interface Login {
+  /** The name holds raw bytes decoded as latin1. */
+  readonly user: string;
+  /** The socket's `host:port`. */
+  readonly address: string;
+  readonly protocol: string;
+  /** The address that the sender reports for its own client, as a proxy does. Nothing verifies it. */
+  readonly reportedAddress?: string;
+}
+
 /**
  * The ACL users of a node, as the cluster map defines them, and the authentication of clients.
  *
@@ -20,6 +31,8 @@ const GENERATED_PASSWORD = /^[0-9a-f]{64}$/;
 export class Access {
   readonly log: AccessLog = new AccessLog();
   readonly failedLogins: FailedLogins = new FailedLogins(this.log, (name) => this.#users.has(name));
+  /** Every port reports its successful logins here. */
+  onLogin: ((login: Login) => void) | undefined;
   readonly #secrets: Secrets;
   readonly #configured: readonly StoredUser[];
   readonly #reliesOnPasswords: boolean;

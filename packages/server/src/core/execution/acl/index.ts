@@ -11,7 +11,7 @@
  *
  * It does not: store users (the cluster map does), limit authentication attempts, or know connections and protocols.
  */
-export { Access } from "./access.ts";
+export { Access, type Login } from "./access.ts";
 export type { AccessLogEntry } from "./access-log.ts";
 export { databaseOfChannel, hasAllDatabases, mayUseDatabase } from "./databases.ts";
 export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey, prefixDenialOf } from "./denial.ts";

@@ -2,6 +2,12 @@ import { type Env, type EventKind, type EventRecorder, logEvent, type NewEvent }
 
 /** The number of events that a node keeps in each list. */
 export const EVENTS_PER_LIST_MAX = 200;
+/** Many clients log in, so that list is longer. */
+const LOGINS_MAX = 1_000;
+/** A start skips this many sequence numbers, because others may have read events that a crash has lost here. */
+const SEQUENCES_SKIPPED = 100_000;
+/** A start also begins no lower than its time in this unit, in case the files of the event log are gone. */
+const SEQUENCES_PER_MS = 100;
 /** Each list writes at most this many lines per period to the diagnostic log, which a flood would otherwise rotate. */
 export const LINES_PER_PERIOD_MAX = 200;
 /** Equal events in a row are merged for this long. */
@@ -19,6 +25,8 @@ export interface LoggedEvent extends Omit<NewEvent, "writeId"> {
   readonly count: number;
   /** Orders the events of one node, also within a millisecond. */
   readonly sequence: number;
+  /** The sequence number of the event before this one in its list, which reveals a gap. */
+  readonly previous?: number | undefined;
   readonly writeIds?: readonly string[] | undefined;
 }
 
@@ -31,10 +39,16 @@ interface EventList {
 }
 
 /** Refusals have their own lists, so that a client without permissions cannot push out what was done. */
-const listNameOf = ({ kind, outcome }: NewEvent): string =>
+export const listNameOf = ({ kind, outcome }: NewEvent): string =>
   outcome === "refused" || outcome === "started" ? `${kind}-${outcome}` : kind;
 
 const COMPARED_FIELDS = ["text", "group", "outcome", "error", "user", "address"] as const;
+
+export const isSameEvent = (left: NewEvent, right: NewEvent): boolean =>
+  COMPARED_FIELDS.every((field) => left[field] === right[field]);
+
+/** Returns the number of events that this event's list keeps. */
+export const capacityOf = ({ kind }: NewEvent): number => (kind === "logins" ? LOGINS_MAX : EVENTS_PER_LIST_MAX);
 
 /** A joiner within emoji or after a letter of a script such as Persian, or the tags of a flag. */
 const ORDINARY =
@@ -58,6 +72,8 @@ type OnChange = (listName: string, events: readonly LoggedEvent[]) => void;
 
 /** The events of one node, in one bounded list for each kind. */
 export class EventLog implements EventRecorder {
+  /** It is called after each change of a list. */
+  onRecorded: (() => void) | undefined;
   readonly #env: LogEnv;
   readonly #onChange: OnChange;
   readonly #lists: Map<string, EventList> = new Map();
@@ -66,11 +82,17 @@ export class EventLog implements EventRecorder {
   constructor(env: LogEnv, saved: readonly LoggedEvent[], onChange: OnChange) {
     this.#env = env;
     this.#onChange = onChange;
-    this.#lastSequence = saved.reduce((last, { sequence }) => Math.max(last, sequence), 0);
+    const lastSaved = saved.reduce((last, { sequence }) => Math.max(last, sequence), 0);
+    this.#lastSequence = Math.max(lastSaved + SEQUENCES_SKIPPED, Math.floor(env.wallMs()) * SEQUENCES_PER_MS);
     for (const event of saved) this.#append(event);
   }
 
-  record({ writeId, ...given }: NewEvent, details?: Readonly<Record<string, unknown>>): void {
+  /** `summary` is for an event that has happened several times before it is recorded. */
+  record(
+    { writeId, ...given }: NewEvent,
+    details?: Readonly<Record<string, unknown>>,
+    summary?: Pick<LoggedEvent, "count" | "firstAtMs">,
+  ): void {
     const event = {
       ...given,
       text: printable(given.text, TEXT_CHARACTERS_MAX),
@@ -82,17 +104,22 @@ export class EventLog implements EventRecorder {
     this.#lastSequence += 1;
     const sequence = this.#lastSequence;
     const atMs = Math.floor(this.#env.wallMs());
+    const { count = 1, firstAtMs = atMs } = summary ?? {};
     const last = list.events.at(-1);
-    const isRepeated =
-      last !== undefined &&
-      Math.abs(atMs - last.firstAtMs) < PERIOD_MS &&
-      COMPARED_FIELDS.every((field) => last[field] === event[field]);
+    const isRepeated = last !== undefined && Math.abs(atMs - last.firstAtMs) < PERIOD_MS && isSameEvent(last, event);
     const earlierIds = (isRepeated && last.writeIds) || [];
     const ids = writeId === undefined ? {} : { writeIds: [...earlierIds, writeId].slice(-WRITE_IDS_MAX) };
-    if (isRepeated) list.events[list.events.length - 1] = { ...last, ...ids, sequence, atMs, count: last.count + 1 };
-    else this.#append({ ...event, ...ids, sequence, atMs, firstAtMs: atMs, count: 1 });
+    if (isRepeated)
+      list.events[list.events.length - 1] = { ...last, ...ids, sequence, atMs, count: last.count + count };
+    else this.#append({ ...event, ...ids, sequence, previous: last?.sequence, atMs, firstAtMs, count });
     this.#writeLine(list, event, details);
     this.#onChange(listNameOf(event), list.events);
+    this.onRecorded?.();
+  }
+
+  /** In each list, the oldest event comes first. */
+  lists(): (readonly LoggedEvent[])[] {
+    return [...this.#lists.values()].map(({ events }) => events);
   }
 
   /** Returns the latest events of one kind or of all, newest first. */
@@ -105,7 +132,7 @@ export class EventLog implements EventRecorder {
 
   #append(event: LoggedEvent): void {
     const { events } = this.#listOf(event);
-    if (events.push(event) > EVENTS_PER_LIST_MAX) events.shift();
+    if (events.push(event) > capacityOf(event)) events.shift();
   }
 
   #listOf(event: NewEvent): EventList {

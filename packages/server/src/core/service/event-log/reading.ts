@@ -1,3 +1,4 @@
+import { MIB, utf8 } from "../../base/index.ts";
 import { EVENT_LEVELS, type EventKind } from "../../env/index.ts";
 import {
   AsyncReply,
@@ -11,11 +12,14 @@ import {
   type Reply,
   SYNTAX_ERROR,
 } from "../../execution/commands/index.ts";
-import type { LoggedEvent } from "./event-log.ts";
+import { type EventCursor, type FollowedEvent, parseEventCursor } from "./cursor.ts";
+import { eventIdOf } from "./streams.ts";
 
 export const EVENTS_READ_DEFAULT = 100;
 /** The most events that one query returns. Every node may have to send that many. */
 export const EVENTS_READ_MAX = 2_000;
+/** A cursor takes about 1 KiB for each node that it has seen. */
+const CURSOR_BYTES_MAX = 4 * MIB;
 
 export const EVENT_KINDS: readonly EventKind[] = Object.keys(EVENT_LEVELS) as EventKind[];
 export const isEventKind = (name: unknown): name is EventKind => EVENT_KINDS.includes(name as EventKind);
@@ -23,13 +27,17 @@ export const isEventKind = (name: unknown): name is EventKind => EVENT_KINDS.inc
 export interface EventQuery {
   readonly count: number;
   readonly kind?: EventKind | undefined;
+  /** Selects the events that a reader has not had, instead of the latest. They may exceed `count` by one list. */
+  readonly after?: EventCursor | undefined;
 }
 
 export interface ClusterEvents {
   /** The newest event comes first. */
-  readonly events: readonly (LoggedEvent & { readonly node: string })[];
-  /** The names of the nodes that have not sent their events. */
+  readonly events: readonly FollowedEvent[];
+  /** The names of the nodes that have not replied. Their latest events may have no copy yet. */
   readonly missing: readonly string[];
+  /** Set if the query has a cursor. */
+  readonly cursor?: EventCursor;
 }
 
 /** Collects the events of all nodes, within a bounded time. */
@@ -37,20 +45,25 @@ export type EventReader = (query: EventQuery, done: (events: ClusterEvents) => v
 
 const BAD_COUNT = err(`COUNT must be an integer from 1 to ${EVENTS_READ_MAX}`);
 const BAD_KIND = err(`KIND must be one of ${EVENT_KINDS.join(", ")}`);
+const BAD_CURSOR = err("AFTER needs the cursor of an earlier reply, or an empty string");
 const NO_EVENT_LOG = err("this node has no event log");
 
 function parseQuery(args: readonly Uint8Array[]): EventQuery | Reply {
   let count = EVENTS_READ_DEFAULT;
   let kind: string | undefined;
+  let after: EventCursor | undefined;
   for (let at = 0; at < args.length; at += 2) {
     const [option, value] = [quoted(args[at] as Uint8Array).toLowerCase(), args[at + 1]];
     if (value === undefined) return SYNTAX_ERROR;
     if (option === "count") count = Number(parseInt64(value));
     else if (option === "kind") kind = quoted(value).toLowerCase();
-    else return SYNTAX_ERROR;
+    else if (option === "after") {
+      after = value.length > CURSOR_BYTES_MAX ? undefined : parseEventCursor(utf8(value));
+      if (after === undefined) return BAD_CURSOR;
+    } else return SYNTAX_ERROR;
   }
   if (!(count >= 1 && count <= EVENTS_READ_MAX)) return BAD_COUNT;
-  return kind === undefined || isEventKind(kind) ? { count, kind } : BAD_KIND;
+  return kind === undefined || isEventKind(kind) ? { count, kind, after } : BAD_KIND;
 }
 
 const mapOfDefined = (fields: Readonly<Record<string, string | number | Reply | undefined>>): Reply => ({
@@ -62,9 +75,10 @@ const mapOfDefined = (fields: Readonly<Record<string, string | number | Reply | 
   }),
 });
 
-function replyOf({ events, missing }: ClusterEvents): Reply {
-  const items = events.map(({ atMs, node, kind, text, group, outcome, error, user, address, count, firstAtMs }) =>
-    mapOfDefined({
+function replyOf({ events, missing, cursor }: ClusterEvents): Reply {
+  const items = events.map((event) => {
+    const { atMs, node, kind, text, group, outcome, error, user, address, count, firstAtMs, followsGap } = event;
+    return mapOfDefined({
       time: atMs,
       node,
       kind,
@@ -76,9 +90,12 @@ function replyOf({ events, missing }: ClusterEvents): Reply {
       address,
       count,
       since: firstAtMs,
-    }),
-  );
-  return mapOfDefined({ events: array(items), missing: array(missing.map((name) => bulkText(name))) });
+      id: eventIdOf(event),
+      gap: followsGap && 1,
+    });
+  });
+  const names = array(missing.map((name) => bulkText(name)));
+  return mapOfDefined({ events: array(items), missing: names, cursor: cursor && JSON.stringify(cursor) });
 }
 
 export const eventHandlers = (read: EventReader | undefined): NodeHandlers<unknown> => ({

@@ -139,7 +139,11 @@ export function authenticate(
   password: Uint8Array,
 ): User | ErrorReply {
   const user = shared.access.authenticate(name, password);
-  if (user !== undefined && !(client.needsPassword && user.nopass)) return user;
+  if (user !== undefined && !(client.needsPassword && user.nopass)) {
+    const address = client.socket.remoteAddress;
+    shared.access.onLogin?.({ user: user.name, address, protocol: "RESP", reportedAddress: client.address });
+    return user;
+  }
   client.authFailures += 1;
   if (client.authFailures >= AUTH_FAILURES_MAX) client.closeAfterReplies();
   // The node's copy of the users may be outdated, so the password is not reported as wrong.

@@ -157,7 +157,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
   },
   {
     name: "sherd.events",
-    syntax: "SHERD.EVENTS [COUNT count] [KIND kind]",
+    syntax: "SHERD.EVENTS [COUNT count] [KIND kind] [AFTER cursor]",
     summary: "Returns the latest events of the cluster's event log, and the nodes whose events are missing.",
     since: "",
     arity: -1,
