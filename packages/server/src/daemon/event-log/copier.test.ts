@@ -41,7 +41,9 @@ class World {
     const node = this.start(number);
     const answer = (query: unknown) => {
       const { topic, count } = query as { topic: string; count: number };
-      return topic === "events" ? node.log.latest(count).map(({ previous: _, ...event }) => event) : undefined;
+      return topic === "events"
+        ? node.log.latest(count).map((event) => ({ ...event, previous: undefined }))
+        : undefined;
     };
     this.running.set(idOf(number), { answer });
     return node;
