@@ -85,6 +85,17 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
     expect(await host.install(folder("a"))).toMatchObject({ code: 0, started: ["sherd"] });
   });
 
+  test("restarts no node for a changed users.acl, and keeps the next start from taking it for an edit", async () => {
+    const { host, folder, becomeMember } = await prepare();
+    await host.install(folder("a"), ["--new-cluster"]);
+    becomeMember();
+    writeFileSync(host.path("var/lib/sherd/a/configured-users"), "");
+    appendFileSync(folder("a", "users.acl"), "user reader on\n");
+    expect(await host.install(folder("a"))).toMatchObject({ code: 0, started: [] });
+    expect(host.read("etc/sherd/users.acl")).toContain("user reader");
+    expect(readdirSync(host.path("var/lib/sherd/a"))).not.toContain("configured-users");
+  });
+
   test("names the real program and the backup's directory in the drop-in", async () => {
     const { top, host, folder } = await prepare();
     await host.install(folder("a"), ["--new-cluster"]);

@@ -21,6 +21,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   "production.md": "It builds the cluster, in a test of its own.",
   "backup.md: After the loss of all nodes": "It replaces the cluster, in a test of its own.",
   "install.md": "It needs the repository and a registry. The suites `install` and `git` test the package.",
+  "leaked-secret.md": "It replaces all secrets. test/e2e/leaked-secret-guide.slow.test.ts runs it.",
   "quick-start.md": "It starts its own cluster. The suite `readme` runs it.",
   "sizing.md: Using all cores": "It plans another cluster, with four nodes on each host.",
   "standby.md": "It needs a second site. The suite `standby-guide` runs it.",

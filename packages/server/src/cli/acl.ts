@@ -1,13 +1,19 @@
-import { RespError, type RespValue } from "@sherd/client";
-import type { Command } from "commander";
+import { type RespConnection, RespError, type RespValue } from "@sherd/client";
+import { type Command, Option } from "commander";
 import { latin1Bytes, SherdError, utf8 } from "../core/base/index.ts";
+import type { User } from "../core/execution/acl/index.ts";
 import { errorReplyText } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf } from "../terminal/output.ts";
 import { resolveCluster } from "./admin/address.ts";
+import { NO_PASSWORD, passwordsIn } from "./admin/passwords.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
+
+interface LoadOptions extends ConnectionOptions, ReportOptions {
+  readonly passwords?: "keep" | "replace";
+}
 
 export function register(program: Command): void {
   const acl = program
@@ -16,7 +22,13 @@ export function register(program: Command): void {
   addJsonOption(addConnectionOptions(acl.command("load"), "resp"))
     .description("create or replace the users listed in an ACL file; other users are not changed")
     .argument("<file>", "a Redis ACL file, with one `user NAME RULE ...` line per user")
-    .action((file: string, options: ConnectionOptions & ReportOptions) => runSubcommand(() => load(file, options)));
+    .addOption(
+      new Option(
+        "--passwords <choice>",
+        "what to do if an existing user has other passwords than in the file (default: load nothing)",
+      ).choices(["keep", "replace"]),
+    )
+    .action((file: string, options: LoadOptions) => runSubcommand(() => load(file, options)));
   addJsonOption(acl.command("rescue"))
     .description("create a user with all permissions, if all administrator passwords are lost")
     .argument("<directory>", "data directory of a node running on this host, such as /var/lib/sherd/a")
@@ -39,9 +51,10 @@ async function rescue(directory: string, options: ReportOptions): Promise<ExitCo
 }
 
 /** Passwords are hashed in this process, so the cluster receives only hashes. */
-async function load(file: string, options: ConnectionOptions & ReportOptions): Promise<ExitCode> {
+async function load(file: string, options: LoadOptions): Promise<ExitCode> {
   const { readAclFile } = await import("../daemon/acl-file.ts");
   const { openConnection } = await import("../remote/resp.ts");
+  const { DEFAULT_USER, parseUser } = await import("../core/execution/acl/index.ts");
   const { users, warnings } = readAclFile(file);
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   const address = await resolveCluster(options, "changes").resp();
@@ -49,16 +62,20 @@ async function load(file: string, options: ConnectionOptions & ReportOptions): P
   // The connection's own user comes last, because its new rules may forbid loading the others.
   const own = address.credentials?.username ?? "default";
   const rank = (name: string): number => Number(utf8(latin1Bytes(name)) === own);
+  const parsed = users.map(parseUser);
+  let kept = new Map<string, string[]>();
   try {
+    if (options.passwords !== "replace") kept = await passwordsToKeep(connection, parsed, options);
     for (const { name, rules } of [...users].sort((one, other) => rank(one.name) - rank(other.name))) {
-      const modifiers = ["reset", ...rules.split(" ")].map(latin1Bytes);
+      const modifiers = modifiersOf(rules, kept.get(name)).map(latin1Bytes);
       mustBeOk(name, await connection.call(["ACL", "SETUSER", latin1Bytes(name), ...modifiers]));
     }
   } finally {
     connection.destroy();
   }
-  const { DEFAULT_USER, parseUser } = await import("../core/execution/acl/index.ts");
-  const isOpen = users.map(parseUser).some(({ name, enabled, nopass }) => name === DEFAULT_USER && enabled && nopass);
+  const isOpen = parsed.some(
+    ({ name, enabled, nopass }) => name === DEFAULT_USER && enabled && nopass && !kept.has(name),
+  );
   if (isOpen && address.credentials !== undefined) {
     process.stderr.write(
       "warning: the file lets clients in as `default` without a password. To require one, send `ACL SETUSER default >PASSWORD`.\n",
@@ -67,6 +84,54 @@ async function load(file: string, options: ConnectionOptions & ReportOptions): P
   const loaded = users.map(({ name }) => utf8(latin1Bytes(name)));
   printReport(options, { loaded }, [`Loaded ${countOf(users.length, "user")}.`]);
   return EXIT.ok;
+}
+
+/**
+ * Returns the hashes that the cluster has for the file's users. The cluster cannot tell a new password from a removed one,
+ * and the file may lack one that clients still use. So any difference is refused, unless the passwords are to be kept.
+ */
+async function passwordsToKeep(
+  connection: RespConnection,
+  users: readonly User[],
+  { passwords: choice }: LoadOptions,
+): Promise<Map<string, string[]>> {
+  const reply = await connection.call(["ACL", "LIST"]);
+  if (reply instanceof RespError) {
+    throw new SherdError(
+      "SHERD_OPERATION_FAILED",
+      `The cluster's passwords cannot be read: ${errorReplyText(reply)}.`,
+      {
+        advice: "Nothing was loaded. If the file's passwords are the current ones, add --passwords replace.",
+      },
+    );
+  }
+  const inForce = passwordsIn(reply);
+  const kept = new Map<string, string[]>();
+  const differing: string[] = [];
+  for (const { name, enabled, nopass, passwords } of users) {
+    const found = inForce.get(name);
+    const revokesAll = !enabled && !nopass && passwords.length === 0;
+    if (found === undefined || found.includes(NO_PASSWORD) || (revokesAll && choice !== "keep")) continue;
+    kept.set(name, found);
+    if (nopass || found.toSorted().join() !== passwords.toSorted().join()) differing.push(utf8(latin1Bytes(name)));
+  }
+  if (differing.length === 0 || choice === "keep") return kept;
+  throw new SherdError(
+    "SHERD_OPERATION_FAILED",
+    `The file has other passwords than the cluster for ${differing.join(", ")}, and might bring back a removed one.`,
+    {
+      advice:
+        "Nothing was loaded. Add --passwords keep to load only the rest. Only if the file is newer, add --passwords replace.",
+    },
+  );
+}
+
+/** Removing a hash fails if it is gone, so a kept password cannot undo a removal that has happened meanwhile. */
+function modifiersOf(rules: string, kept: readonly string[] | undefined): string[] {
+  const words = rules.split(" ");
+  if (kept === undefined) return ["reset", ...words];
+  const others = words.filter((word) => !word.startsWith("#") && word !== NO_PASSWORD);
+  return [...kept.map((hash) => `!${hash}`), "reset", ...others, ...kept.map((hash) => `#${hash}`)];
 }
 
 function mustBeOk(name: string, reply: RespValue): void {

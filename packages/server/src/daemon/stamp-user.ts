@@ -1,5 +1,9 @@
+import type { UserInfo } from "../core/replication/cluster/index.ts";
+
 /**
- * `sherd setup` keeps the stamp of its last change as the password hash of this user, which is off. Once the user exists,
- * the nodes' ACL files may be older than the cluster's users.
+ * `sherd setup` keeps the stamp of its last change as the password hash of this user, which is off.
  */
 export const STAMP_USER = "sherd:setup";
+
+/** The ACL files of such a cluster's nodes may be of any age, so they only provide the users of a new cluster. */
+export const isChangedBySetup = (users: readonly UserInfo[]): boolean => users.some(({ name }) => name === STAMP_USER);

@@ -5,6 +5,7 @@
  */
 import { changeRules, DEFAULT_USER, DEFAULT_USER_RULES } from "../core/execution/acl/index.ts";
 import type { UserInfo } from "../core/replication/cluster/index.ts";
+import { isChangedBySetup } from "./stamp-user.ts";
 
 /** The users of a node's settings. */
 export interface ConfiguredUsers {
@@ -51,6 +52,7 @@ export function nextRecord(before: ConfiguredUsers, after: ConfiguredUsers): Con
 }
 
 export function mergeEdits(edits: readonly UserEdit[], inForce: readonly UserInfo[]): Merged {
+  if (isChangedBySetup(inForce)) return { list: inForce, changed: [], conflicts: [], kept: [] };
   const users = new Map(inForce.map(({ name, rules }) => [name, rules]));
   const changed: string[] = [];
   const conflicts: string[] = [];

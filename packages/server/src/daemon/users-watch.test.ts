@@ -5,6 +5,7 @@ import { parseAclFile } from "../core/execution/acl/index.ts";
 import { errorReply, OK } from "../core/execution/commands/index.ts";
 import type { UserInfo } from "../core/replication/cluster/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
+import { STAMP_USER } from "./stamp-user.ts";
 import { UsersWatch, type UsersWatchDeps } from "./users-watch.ts";
 
 /** Parses the lines of an ACL file, which are separated by semicolons and lack the word `user`. */
@@ -198,4 +199,17 @@ test("in any order of edits, rotations and restarts, no replaced password comes 
       expect(new Set(history).size).toBe(history.length);
     }),
   );
+});
+
+test.each([
+  ["an older file", "app on >last ~* +get", "app on >old ~* +get"],
+  ["a file that is newer than the last one, but outdated", "app on >old ~* +get", "app on >between ~* +get"],
+])("once `sherd setup` has changed the cluster, %s neither changes a user nor stops the node", (_, before, file) => {
+  const cluster = new Cluster("app on >last ~* +get");
+  cluster.start("a", before);
+  const current = `app on >last ~* +get; ${STAMP_USER} off`;
+  cluster.set(current);
+  cluster.start("a", file);
+  cluster.expect(current);
+  expect(cluster.problems).toEqual([]);
 });

@@ -13,6 +13,7 @@ import {
 import { type ClusterMap, isUserList, type UserInfo, type UserList } from "../core/replication/cluster/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readAclFile } from "./acl-file.ts";
+import { isChangedBySetup } from "./stamp-user.ts";
 
 /** The settings that define users. */
 export interface UserSettings {
@@ -76,7 +77,7 @@ export function ignoredUsersWarning(given: readonly UserInfo[], inForce: readonl
     list.every((user) => user.name !== DEFAULT_USER || admitsAnyone(parseUser(user)));
   if (isOpen(inForce) && !isOpen(given))
     return "only the nodes with requirePass or aclFile refuse clients without a password, because the cluster's default user has none. Give it one with `ACL SETUSER default >PASSWORD` or `sherd acl load`";
-  const names = ignoredUsers(given, inForce);
+  const names = isChangedBySetup(inForce) ? [] : ignoredUsers(given, inForce);
   if (names.length === 0) return undefined;
   return `requirePass or aclFile is ignored for ${namesText(names)}, because the cluster has stored other values. Give the setting those values, or remove it. To change the cluster's, use ACL SETUSER or \`sherd acl load\``;
 }

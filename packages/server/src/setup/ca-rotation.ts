@@ -7,12 +7,13 @@
  * | 2 | both | the new CA, and every key is replaced |
  * | 3 | the new CA | the new CA |
  */
-import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { createHash, X509Certificate } from "node:crypto";
+import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "../daemon/durable-file.ts";
 import { newAuthority, newKey } from "./certificates.ts";
-import { invalid } from "./names.ts";
-import { operatorPath, type Setup } from "./operator-record.ts";
+import { BACKUP_USER, invalid, OPERATOR, PROXY_USER } from "./names.ts";
+import { authorityOf, operatorPath, type Setup } from "./operator-record.ts";
 import { keepOrCreate, readSetupFile, replaceFile } from "./private-files.ts";
 
 export type CaRound = 1 | 2 | 3;
@@ -46,6 +47,15 @@ export async function beginCaRotation(setup: Setup, nowMs: number): Promise<void
   }
 }
 
+export const recordCaRound = (setup: Setup, round: CaRound): void =>
+  replaceFile(operatorPath(setup, FOLDER, "round"), `${round}\n`);
+
+/** The round goes first, so that an interruption leaves no record with missing files. */
+export function endCaRotation(setup: Setup): void {
+  rmSync(operatorPath(setup, FOLDER, "round"));
+  rmSync(operatorPath(setup, FOLDER), { recursive: true });
+}
+
 /** Writes the operator's `ca.pem` and `ca.key` for the recorded round. The CA that signs comes first. */
 export function deriveAuthority(setup: Setup): void {
   const round = caRoundOf(setup);
@@ -53,5 +63,32 @@ export function deriveAuthority(setup: Setup): void {
   const read = (name: string): string => readSetupFile(operatorPath(setup, FOLDER, name));
   const trusted = { 1: ["old.pem", "new.pem"], 2: ["new.pem", "old.pem"], 3: ["new.pem"] }[round];
   replaceFile(operatorPath(setup, "ca.pem"), trusted.map(read).join(""));
-  if (round > 1) replaceFile(operatorPath(setup, "ca.key"), read("new.key"));
+  if (round === 1) return;
+  replaceFile(operatorPath(setup, "ca.key"), read("new.key"));
+  retireKeys(setup);
+}
+
+/** Replaces each key that has a certificate of the old CA, and removes that certificate. Former hosts have one too. */
+function retireKeys(setup: Setup): void {
+  const authority = authorityOf(setup);
+  for (const folder of readdirSync(setup.directory)) {
+    for (const name of ["node", BACKUP_USER, PROXY_USER, OPERATOR]) {
+      const path = join(setup.directory, folder, `${name}.pem`);
+      if (!existsSync(path) || authority.hasIssued({ path, text: readSetupFile(path) })) continue;
+      replaceFile(join(setup.directory, folder, `${name}.key`), newKey());
+      rmSync(path);
+    }
+  }
+}
+
+/** Returns the SHA-256 of the CA file that all folders have. */
+export const caDigestOf = (setup: Setup): string =>
+  createHash("sha256")
+    .update(readSetupFile(operatorPath(setup, "ca.pem")))
+    .digest("hex");
+
+/** Returns the time at which the certificate in a host's folder expires, if there is one. */
+export function nodeExpiryOf({ directory }: Setup, host: string): number | undefined {
+  const path = join(directory, host, "node.pem");
+  return existsSync(path) ? Date.parse(new X509Certificate(readSetupFile(path)).validTo) : undefined;
 }

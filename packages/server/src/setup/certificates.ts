@@ -108,6 +108,10 @@ export class Authority {
     return this.#text.replace(/-----BEGIN CERTIFICATE-----[^]*?-----END CERTIFICATE-----\n?/, renewed);
   }
 
+  hasIssued(certificate: PemFile): boolean {
+    return parsed(certificate, "a certificate", (text) => new NodeCertificate(text)).verify(createPublicKey(this.#key));
+  }
+
   async issue({ name, hosts }: Subject, key: PemFile, nowMs: number): Promise<string> {
     const publicKey = publicKeyOf(keyOf(key));
     const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;

@@ -14,9 +14,11 @@ import { envFile } from "./env-file.ts";
 import { LAST_CLUSTER_FILE } from "./founders.ts";
 import { archiversOf, hostsOf } from "./host-roles.ts";
 import { BACKUP_USER, OPERATOR, PROXY_USER } from "./names.ts";
-import { operatorEnv, urlOf } from "./operator-env.ts";
+import { operatorEnv, personalEnv, urlOf } from "./operator-env.ts";
 import { operatorPath, passwordOf, type Setup } from "./operator-record.ts";
+import { operatorsOf } from "./operators.ts";
 import { EXECUTABLE, keepOrCreate, privateFolder, readSetupFile, replaceFile } from "./private-files.ts";
+import { revisionOf } from "./stamps.ts";
 import { aclLine } from "./users.ts";
 
 export interface Issuing {
@@ -37,6 +39,7 @@ export async function writeFolders(setup: Setup, issuing: Issuing): Promise<void
   replaceFile(operatorPath(setup, LAST_CLUSTER_FILE), formatClusterFile(setup.cluster));
   for (const node of hostsOf(setup)) await writeHost(setup, node, issuing);
   for (const client of setup.clients) await writeClient(setup, client, issuing);
+  for (const name of operatorsOf(setup)) await writeOperator(setup, name, issuing);
   for (const name of setup.retired) rmSync(join(setup.directory, name), { recursive: true, force: true });
 }
 
@@ -108,6 +111,17 @@ async function writeClient(setup: Setup, name: string, issuing: Issuing): Promis
   writeInstaller(setup, folder, ["sherd-proxy.service", "sherd-proxy.socket"], { role: "client", name });
 }
 
+async function writeOperator(setup: Setup, name: string, issuing: Issuing): Promise<void> {
+  const folder = join(setup.directory, name);
+  privateFolder(folder);
+  privateFolder(join(folder, "bin"));
+  await writeKeyPair(join(folder, OPERATOR), { name }, issuing);
+  replaceFile(join(folder, "ca.pem"), readSetupFile(operatorPath(setup, "ca.pem")));
+  replaceFile(join(folder, "password"), `${passwordOf(setup, name)}\n`);
+  replaceFile(join(folder, "bin", "redis-cli"), deployFile("init/redis-cli"), EXECUTABLE);
+  replaceFile(join(folder, "env"), personalEnv(setup, name));
+}
+
 /** Creates the environment file of the archiver or the proxy. In an existing one, only the list of nodes changes. */
 function writeServiceEnv(setup: Setup, folder: string, user: string, more: Readonly<Record<string, string>>): void {
   const path = join(folder, `${user}.env`);
@@ -134,7 +148,7 @@ function writeInstaller(
 ): void {
   replaceFile(join(folder, "ca.pem"), readSetupFile(operatorPath(setup, "ca.pem")));
   for (const unit of units) replaceFile(join(folder, unit), deployFile(unit));
-  const assignments = envFile({ cluster: setup.cluster.cluster, ...facts });
+  const assignments = envFile({ cluster: setup.cluster.cluster, revision: `${revisionOf(setup)}`, ...facts });
   const script = deployFile("init/install").replace(/^# FACTS\n/m, () => assignments);
   replaceFile(join(folder, "install"), script, EXECUTABLE);
 }

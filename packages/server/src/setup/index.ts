@@ -4,17 +4,26 @@
  * Invariants
  * - The operator's folder appears whole or not at all, and all other folders can be derived from it. So an interrupted
  *   operation can be repeated.
- * - A key or a password is never replaced. A renewed certificate therefore always matches its key.
+ * - Only a rotation replaces a key or a password, and records the new secret first.
  * - Only the owner can read any file or folder, whatever the umask.
  *
  * It connects to nothing, and changes no host. The script `deploy/init/install` installs a folder.
  */
 export { isBucket, parseBackupLocation } from "./backup-location.ts";
+export {
+  beginCaRotation,
+  type CaRound,
+  caDigestOf,
+  caRoundOf,
+  endCaRotation,
+  nodeExpiryOf,
+  recordCaRound,
+} from "./ca-rotation.ts";
 export { shellWord } from "./env-file.ts";
 export { recordRemoval, recordReplacement, withHostAt, withoutHost } from "./host-changes.ts";
 export { archiversOf, hostsOf } from "./host-roles.ts";
 export { parseHosts } from "./hosts.ts";
-export { OPERATOR } from "./names.ts";
+export { CA, OPERATOR, PROXY_USER } from "./names.ts";
 export {
   addClient,
   addHost,
@@ -27,4 +36,8 @@ export {
 } from "./operations.ts";
 export { urlOf } from "./operator-env.ts";
 export { operatorPath, passwordOf, readRecord, recordCluster, type Setup } from "./operator-record.ts";
+export { checkOperator, operatorRules, operatorsOf, recordOperator } from "./operators.ts";
+export { endRotation, handOutPassword, isHandedOut, isRotating, nextPassword, usersOf } from "./password-rotation.ts";
+export { seededUsers } from "./stale-passwords.ts";
 export { addStamp, hasStamp } from "./stamps.ts";
+export { hashOf } from "./users.ts";

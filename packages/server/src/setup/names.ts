@@ -6,9 +6,11 @@ export const OPERATOR = "operator";
 export const FIRST_CLIENT = "app";
 export const BACKUP_USER = "backup";
 export const PROXY_USER = "proxy";
+/** `sherd setup rotate` takes this name beside those of users. */
+export const CA = "ca";
 
 /** A client's name is also that of its ACL user. `sherd acl rescue` creates the user `rescue`. */
-export const RESERVED_USERS: readonly string[] = [OPERATOR, BACKUP_USER, PROXY_USER, "default", "rescue"];
+export const RESERVED_USERS: readonly string[] = [OPERATOR, BACKUP_USER, PROXY_USER, "default", "rescue", CA];
 
 export const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INVALID", detail);
 

@@ -9,7 +9,7 @@ import { layOutNodes, type NamedHost, withAssignment } from "../planning/host-la
 import { defaultShards } from "../planning/preset.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
 import type { BackupLocation } from "./backup-location.ts";
-import { deriveAuthority } from "./ca-rotation.ts";
+import { caRoundOf, deriveAuthority } from "./ca-rotation.ts";
 import { CERTIFICATE_MS } from "./certificates.ts";
 import { databaseForNewClient, databaseOfClient, unrestrictedClients } from "./client-databases.ts";
 import { writeFolders } from "./folders.ts";
@@ -29,6 +29,7 @@ import {
   type Setup,
   UNFINISHED_PREFIX,
 } from "./operator-record.ts";
+import { operatorsOf } from "./operators.ts";
 import { privateFolder, replaceFile } from "./private-files.ts";
 import { stalePasswords } from "./stale-passwords.ts";
 
@@ -58,7 +59,7 @@ export async function writing<Result>(directory: string, work: () => Promise<Res
 /** Writes all folders from the operator's record. */
 export async function derive(setup: Setup, { nowMs, warn }: Context, renews: boolean): Promise<Outcome> {
   deriveAuthority(setup);
-  const renewed = await authorityOf(setup).renewalIfDue(nowMs);
+  const renewed = caRoundOf(setup) === undefined ? await authorityOf(setup).renewalIfDue(nowMs) : undefined;
   if (renewed !== undefined) {
     replaceFile(operatorPath(setup, "ca.pem"), renewed);
     warn(
@@ -140,6 +141,7 @@ function takenNames(setup: Setup): string[] {
     ...hostsOf(setup).map(({ name }) => name),
     ...setup.retired,
     ...setup.clients,
+    ...operatorsOf(setup),
     ...readdirSync(setup.directory),
   ];
 }

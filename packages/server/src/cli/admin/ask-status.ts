@@ -51,7 +51,7 @@ const proxySchema = z.looseObject({
   address: z.string(),
   isConnected: z.boolean(),
   heardAgoMs: z.number(),
-  ...z.object({ host: z.string(), listen: z.string(), version: z.string() }).partial().shape,
+  ...z.object({ host: z.string(), listen: z.string(), version: z.string(), caSha256: z.string() }).partial().shape,
   ...z.object({ uptimeMs: integer, clients: integer, timedOut: integer, timedOutAgoMs: integer }).partial().shape,
 });
 /** Validates only the fields that are used, because a newer release may add others. */

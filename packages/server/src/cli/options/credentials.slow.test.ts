@@ -18,6 +18,7 @@ afterEach(() => vi.unstubAllEnvs());
 async function store(): Promise<FakeServer> {
   const server = await FakeServer.start((args) => {
     if (args[0] === "AUTH") return args[2] === "pw" ? OK : "-WRONGPASS invalid username-password pair\r\n";
+    if (args[0] === "ACL" && args[1] === "LIST") return "*0\r\n";
     if (args[0] === "DEL") return integer(1);
     return OK;
   });
@@ -83,6 +84,7 @@ test("acl load sends the users of a file with hashed passwords", async () => {
   });
   expect(server.commands).toEqual([
     "PING",
+    "ACL LIST",
     expect.stringMatching(/^ACL SETUSER alice reset on #[0-9a-f]{64} ~a\* resetchannels -@all \+get$/),
     "ACL SETUSER default reset off resetchannels -@all",
   ]);

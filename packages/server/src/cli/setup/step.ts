@@ -9,6 +9,7 @@ import type { Context, Setup } from "../../setup/index.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import { type AdminClient, adminClient, nodeForMapChanges } from "../admin/client.ts";
 import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
+import { passwordsIn } from "../admin/passwords.ts";
 import { addJsonOption, type ReportOptions } from "../admin/report.ts";
 
 export interface SetupOptions extends ReportOptions {
@@ -72,6 +73,9 @@ async function openSetup({ directory }: SetupOptions): Promise<OpenSetup> {
   const warn = (warning: string): void => void process.stderr.write(`warning: ${warning}\n`);
   const context = { directory: resolve(userPath(directory)), nowMs: Date.now(), warn };
   const setup = folders.readRecord(context.directory);
+  // An interrupted round may have left the operator's own certificate, or the folders to be installed, incomplete.
+  if (folders.caRoundOf(setup) !== undefined)
+    await folders.writing(context.directory, () => folders.derive(setup, { ...context, warn() {} }, false));
   const shown = /^[~-]/.test(directory) ? context.directory : directory;
   const path = (...names: string[]): string => folders.shellWord(join(shown, ...names));
   const where = directory === DIRECTORY_DEFAULT ? [] : ["--directory", path()];
@@ -111,13 +115,7 @@ export async function callCluster(open: OpenSetup, command: readonly string[]): 
 
 /** Returns the hashes of the passwords of each user. */
 export async function clusterPasswords(open: OpenSetup): Promise<Map<string, string[]>> {
-  const lines = (await callCluster(open, ["ACL", "LIST"])) as Uint8Array[];
-  return new Map(
-    lines.map((line) => {
-      const [, name = "", ...rules] = Buffer.from(line).toString().split(" ");
-      return [name, rules.filter((rule) => rule.startsWith("#")).map((rule) => rule.slice(1))];
-    }),
-  );
+  return passwordsIn(await callCluster(open, ["ACL", "LIST"]));
 }
 
 const clusterStamps = async (open: OpenSetup): Promise<string[]> =>

@@ -37,7 +37,9 @@ export interface ProxySite {
 
 export type ProxyOptions = { readonly [limit in keyof ProxyLimits]?: number | undefined } & {
   /** How `sherd status` shows the proxy. */
-  readonly identity: Pick<ProxyReport, "id" | "host" | "listen" | "version">;
+  readonly identity: Pick<ProxyReport, "id" | "host" | "listen" | "version"> & {
+    readonly caSha256?: () => string | undefined;
+  };
   /** The addresses that the proxy listens on by name. Sentinel clients get the name, which a certificate may list. */
   readonly namedAddresses?: ProxySite["seeds"] | undefined;
   readonly site: ProxySite;

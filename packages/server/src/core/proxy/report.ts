@@ -4,7 +4,7 @@ import type { ProxyCounts, ProxyEnv, ProxyOptions } from "./options.ts";
 /** Returns the function that describes the proxy to a node. Every probe calls it, so it must not visit the clients. */
 export function reporterOf(
   env: Pick<ProxyEnv, "monotonicMs">,
-  { id, host, listen, version }: ProxyOptions["identity"],
+  { id, host, listen, version, caSha256 }: ProxyOptions["identity"],
   counts: ProxyCounts,
   clients: { readonly size: number },
 ): () => string {
@@ -18,6 +18,7 @@ export function reporterOf(
       clients: clients.size,
       timedOut: counts.timedOut,
       timedOutAgoMs: counts.timedOut === 0 ? undefined : Math.round(nowMs - counts.lastTimedOutMs),
+      caSha256: caSha256?.(),
     };
     return JSON.stringify(report);
   };

@@ -18,6 +18,7 @@ import { withTimeout } from "../timeout.ts";
 import { NodeTls } from "../tls.ts";
 import { VERSION } from "../version.ts";
 import { clientAddressText, inheritedAddressText, inheritedSocketText, type TcpAddress } from "./addresses.ts";
+import { caDigester } from "./ca-digest.ts";
 import type { LocalPort, ProxyConfig, SiteConfig } from "./config.ts";
 import {
   DRAIN_MS_MAX,
@@ -81,7 +82,13 @@ export class RunningProxy {
         soon: (work) => void setTimeout(work, 1),
       },
       {
-        identity: { id: randomUUID(), host: hostname(), listen, version: VERSION },
+        identity: {
+          id: randomUUID(),
+          host: hostname(),
+          listen,
+          version: VERSION,
+          caSha256: caDigester(config.site.tls),
+        },
         namedAddresses: config.listen.filter((address) => "host" in address).filter(({ host }) => isIP(host) === 0),
         site: this.#siteOf(config.site),
         standby: config.standby && this.#siteOf(config.standby),

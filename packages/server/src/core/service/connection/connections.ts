@@ -2,13 +2,13 @@ import { counterStart, LEADER_WAIT_MS } from "../../base/index.ts";
 import { hasAllDatabases } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ServerInfo } from "../admin/index.ts";
-import { allowsSubscriptions, checkPermission } from "./checks/index.ts";
+import { allowsSubscriptions, unblockIfDenied } from "./checks/index.ts";
 import { ClientReaper } from "./client-reaper.ts";
 import { ClientStatisticsView } from "./client-statistics.ts";
 import { Connection } from "./connection.ts";
 import { closeClientsAtDemotion } from "./demoted-clients.ts";
 import { LocalCommands } from "./handlers/index.ts";
-import { type ClientSocket, PendingLocalCommand } from "./requests/index.ts";
+import { type ClientSocket } from "./requests/index.ts";
 import { CLIENTS_PER_ITERATION_MIN, type Client, SharedState } from "./state/index.ts";
 import { StrandedClients } from "./stranded-clients.ts";
 
@@ -89,23 +89,8 @@ export class Connections extends SharedState {
       else if (updatedUser !== undefined && client.tracker?.options.mode === "bcast" && !hasAllDatabases(updatedUser))
         client.revokeAccess();
       else client.user = updatedUser;
-      if (client.user !== user) this.#unblockIfDenied(client);
+      if (client.user !== user) unblockIfDenied(client, this);
     }
-  }
-
-  /**
-   * Ends a blocking command that the client may no longer run. It could otherwise wait forever, keep the connection of
-   * a deleted user open, and then pop an element. A queued read is checked when its turn comes.
-   */
-  #unblockIfDenied(client: Client): void {
-    const { blockedBy, replies } = client;
-    if (!(replies.first instanceof PendingLocalCommand)) return;
-    const { spec, args } = replies.first.command;
-    const { asyncReply } = replies.first;
-    asyncReply.recheck = () => checkPermission(client, this, spec, args);
-    if (blockedBy === undefined) return;
-    const denied = asyncReply.recheck();
-    if (denied !== undefined) blockedBy.unblock?.(denied);
   }
 
   #onIterationEnd(): void {

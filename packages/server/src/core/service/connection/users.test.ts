@@ -520,3 +520,21 @@ test.each(["(~b* +get)", "+SELECT|1"])("ACL SETUSER refuses %s, which would allo
   expect(admin.ask("ACL", "SETUSER", "u", "on", ...rule.split(" "))).toMatch(/^-ERR .* modifier '[(+].* not supported/);
   expect(admin.ask("ACL", "USERS")).toEqual(["default"]);
 });
+
+test("CLIENT KILL with PASSWORD REMOVED closes only the connections whose password is gone, after their replies", () => {
+  const { client, connect, admin, node } = alice(">new ~* +@all");
+  const [greeted, current] = [connect(), connect()];
+  greeted.ask("HELLO", "2", "AUTH", "alice", "pw");
+  current.ask("AUTH", "alice", "pw");
+  current.ask("HELLO", "2", "AUTH", "alice", "new");
+  expect(admin.ask("CLIENT", "KILL", "PASSWORD", "removed")).toBe(0);
+  expect(admin.ask("ACL", "SETUSER", "alice", "<pw")).toBe("OK");
+  node.manual = true;
+  client.pipeline(["SET", "a", "1"]);
+  expect(admin.ask("CLIENT", "KILL", "PASSWORD", "removed")).toBe(2);
+  node.answerAll();
+  node.iterate();
+  expect(client.take()).toEqual(["OK"]);
+  expect([client, greeted, current].map(({ closed }) => closed)).toEqual([true, true, false]);
+  expect(admin.ask("CLIENT", "KILL", "PASSWORD", "pw")).toBe("-ERR syntax error");
+});

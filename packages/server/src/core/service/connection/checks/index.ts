@@ -22,4 +22,5 @@ export {
   RULES_CHANGED,
   recheckPermission,
 } from "./permission.ts";
+export { unblockIfDenied } from "./revocation.ts";
 export { subcommandOrArityError, unknownCommandError } from "./unknown.ts";

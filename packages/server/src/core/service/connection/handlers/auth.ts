@@ -37,7 +37,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
   let version = client.resp;
   let name: string | undefined;
   let withPorts = false;
-  let { user } = client;
+  let { user, passwordHash } = client;
   const requested = args[0];
   if (requested !== undefined) {
     const number = parseInt64(requested);
@@ -53,6 +53,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
       const result = authenticate(client, shared, first, second);
       if (isError(result)) return result;
       user = result;
+      passwordHash = shared.access.secrets.sha256Hex(second);
       at += 3;
     } else if (option === "setname" && first !== undefined) {
       name = nameFrom(first);
@@ -73,6 +74,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
   if (user === undefined && !mayBeAnonymous) return HELLO_UNAUTHENTICATED;
   // The connection changes only after all arguments have been validated.
   client.user = user;
+  client.passwordHash = passwordHash;
   client.resp = version;
   if (withPorts) client.knowsSherd = true;
   if (name !== undefined) client.name = name;
@@ -119,6 +121,7 @@ function auth(args: readonly Uint8Array[], client: Client, shared: SharedState):
   const result = authenticate(client, shared, name, second ?? first);
   if (isError(result)) return result;
   client.user = result;
+  client.passwordHash = access.secrets.sha256Hex(second ?? first);
   return OK;
 }
 

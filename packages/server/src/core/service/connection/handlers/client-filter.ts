@@ -18,9 +18,11 @@ export function clientTypeNamed(name: Uint8Array): ClientType | ErrorReply {
 export const clientTypeOf = ({ subscriber }: Client): ClientType =>
   subscriber !== undefined && subscriber.total > 0 ? "pubsub" : "normal";
 
-/** Whether the arguments of CLIENT KILL have the filter USER. */
-export const filtersByUser = (args: readonly Uint8Array[]): boolean =>
-  args.length > 1 && args.some((arg, at) => at % 2 === 0 && word(arg) === "user");
+/** Whether the arguments of CLIENT KILL have this filter. */
+export const hasFilter = (args: readonly Uint8Array[], filter: "user" | "password"): boolean =>
+  args.length > 1 && args.some((arg, at) => at % 2 === 0 && word(arg) === filter);
+
+export const filtersByUser = (args: readonly Uint8Array[]): boolean => hasFilter(args, "user");
 
 type Test = (client: Client) => boolean;
 
@@ -76,6 +78,9 @@ function testOf(
       return self !== undefined && access.users.get(text) === undefined
         ? err(`No such user '${utf8(value).slice(0, 64)}'`)
         : ({ user }) => (user?.name ?? DEFAULT_USER) === text;
+    case "password":
+      if (word(value) !== "removed") return SYNTAX_ERROR;
+      return ({ user, passwordHash = "" }) => user?.nopass === false && !user.passwords.includes(passwordHash);
     case "maxage": {
       if (!/^\d{1,12}$/.test(text) || Number(text) === 0) return err("maxage is not an integer or out of range");
       const oldestMs = serverInfo.wallMs() - Number(text) * 1000;

@@ -20,8 +20,9 @@ import {
   ZERO,
 } from "../../../execution/commands/index.ts";
 import { redirectOf } from "../../tracking/index.ts";
+import { unblockIfDenied } from "../checks/index.ts";
 import { type Client, PauseMode, type SharedState } from "../state/index.ts";
-import { clientsMatching, clientTypeNamed, clientTypeOf } from "./client-filter.ts";
+import { clientsMatching, clientTypeNamed, clientTypeOf, hasFilter } from "./client-filter.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
 
 /** The longest CLIENT PAUSE. A pause that an operator forgets ends after a month at most. */
@@ -124,7 +125,11 @@ export function kill(args: readonly Uint8Array[], client: Client | undefined, sh
   for (const each of chosen) {
     // A client that kills itself gets the reply first.
     if (each === client) each.closeAfterReplies();
-    else each.kill();
+    else if (hasFilter(args, "password")) {
+      // As for a deleted user, the commands in flight get their replies, so that none is sent twice.
+      each.revokeAccess();
+      unblockIfDenied(each, shared);
+    } else each.kill();
   }
   return old ? OK : integer(chosen.length);
 }

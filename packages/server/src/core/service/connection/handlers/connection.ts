@@ -20,6 +20,7 @@ function select([arg]: readonly Uint8Array[], client: Client): Reply {
 
 function reset(client: Client, { access, pubsub, monitors, tracking }: SharedState): Reply {
   client.user = access.anonymousUser;
+  client.passwordHash = undefined;
   client.resp = 2;
   client.name = "";
   client.knowsSherd = false;

@@ -56,6 +56,7 @@ const HANDLING: Readonly<Record<StateName, Handling>> = {
 
   // The proxy repeats AUTH and SHERD.VIA.
   user: "proxy",
+  passwordHash: "proxy",
   address: "proxy",
   proxyToken: "proxy",
   needsPassword: "proxy",

@@ -119,6 +119,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   readonly loadGuard: LoadGuard;
   /** The client may act only as a user that has a password, also after AUTH or RESET. The console and SHERD.VIA set this. */
   needsPassword = false;
+  /** The SHA-256 of the password with which the client has logged in. */
+  passwordHash: string | undefined;
   /** The number of failed authentication attempts. */
   authFailures = 0;
   /** The client sent MONITOR. */

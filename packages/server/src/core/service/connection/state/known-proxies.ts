@@ -46,7 +46,7 @@ function parseReport(bytes: Uint8Array): ProxyReport | undefined {
   } catch {
     return undefined;
   }
-  const { id, host, listen, version, uptimeMs, clients, timedOut, timedOutAgoMs } = fields ?? {};
+  const { id, host, listen, version, uptimeMs, clients, timedOut, timedOutAgoMs, caSha256 } = fields ?? {};
   if (typeof id !== "string" || typeof host !== "string" || typeof listen !== "string" || typeof version !== "string")
     return undefined;
   if (!isCount(uptimeMs) || !isCount(clients) || !isCount(timedOut)) return undefined;
@@ -60,6 +60,7 @@ function parseReport(bytes: Uint8Array): ProxyReport | undefined {
     clients,
     timedOut,
     timedOutAgoMs,
+    ...(typeof caSha256 === "string" && { caSha256: reportText(caSha256) }),
   };
 }
 

@@ -65,7 +65,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
       name: "client|kill",
       syntax: "CLIENT KILL <ip:port | filter value [filter value ...]>",
       summary:
-        "Closes connections on this node, or with USER on all nodes. The filters are ID, ADDR, LADDR, TYPE, USER, SKIPME and MAXAGE.",
+        "Closes connections on this node, or with USER on all nodes. The filters are ID, ADDR, LADDR, TYPE, USER, SKIPME, MAXAGE and PASSWORD REMOVED.",
       since: "2.4.0",
       arity: -3,
       flags: ["admin", "noscript", "loading", "stale"],

@@ -58,6 +58,8 @@ export interface ProxyReport {
   /** The clients that have stopped waiting for a reply since the start, and how long ago the last one has. */
   readonly timedOut: number;
   readonly timedOutAgoMs?: number | undefined;
+  /** The SHA-256 of the CA file with which it verifies the nodes. */
+  readonly caSha256?: string | undefined;
 }
 
 const REPORT_CHARACTERS_MAX = 64;
