@@ -121,7 +121,7 @@ test("a further host joins, and a further client gets its own user and proxy", a
   await operator.installFolder("billing", "billing");
   await operator.healthy([...NODES, "d"]);
   expect(await operator.asClient("billing", "acl whoami")).toBe("billing");
-  expect(await operator.asClient("billing", "llen drill:done")).toBe(await operator.redis("llen drill:done"));
+  expect(await operator.asClient("billing", "exists drill:done")).toBe("0");
 });
 
 test("renewed certificates take effect without a restart", async () => {

@@ -239,3 +239,9 @@ test("HTTP: health needs no password, and status needs the permission for INFO",
   expect(await http("/status", basic("alice", "pw"))).toBe(403);
   expect(await http("/status", "Basic ???")).toBe(401);
 });
+
+test("gRPC calls on keys need database 0", async () => {
+  const { grpc } = await start("first on >pw ~* +@all db=0", "second on >pw ~* +@all db=1");
+  expect(await grpc("Put", "k", basic("first", "pw"))).toBe("OK");
+  expect(await grpc("Get", "k", basic("second", "pw"))).toMatch(/^PERMISSION_DENIED/);
+});
