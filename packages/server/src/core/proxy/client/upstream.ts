@@ -4,6 +4,7 @@ import { type ConnectionState, type LaneState, noEffectError } from "../../execu
 import type { Target } from "../sites/index.ts";
 import {
   errorFrame,
+  errorKindOf,
   type Frame,
   isError,
   isFullNode,
@@ -73,6 +74,8 @@ export class Upstream implements LinkHandler, Watched {
   isCacheInDoubt = false;
   /** Why the client's state is lost. Once this is set, no command may be sent any more. */
   abandonedBecause: string | undefined;
+  /** Once a node has refused the client's password, this is the reply of every command that has not run. */
+  notRun: Frame | undefined;
   #isReady = false;
   #exchange: Exchange | undefined;
   #watchdog: Watchdog | undefined;
@@ -283,7 +286,10 @@ export class Upstream implements LinkHandler, Watched {
   #onStateRefused(error: Frame, refusing: ConnectionState): void {
     if (isRetryable(error, false)) this.pause.lastError = error;
     else if (this.state !== undefined && hasOlderMap(refusing, this.state)) this.pause.lastError = OUTDATED_NODE;
-    else this.abandon(`its state cannot be restored: ${lineOf(error)}`);
+    else {
+      this.abandon(`its state cannot be restored: ${lineOf(error)}`);
+      if (errorKindOf(error) === "WRONGPASS") this.notRun = this.pause.lastError;
+    }
   }
 
   /** A new client is refused if all nodes are full. One that has a state keeps trying. */

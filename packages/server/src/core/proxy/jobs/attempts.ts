@@ -2,16 +2,19 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { assert, coverageProbe, REQUEST_MS_MAX, type Slot, smallBytes, slot as toSlot } from "../../base/index.ts";
 import { errorReply, noEffectError, ROUND_LIMIT, slotOfKey } from "../../execution/commands/index.ts";
 import type { Exchange, ExchangeOptions, Task } from "../client/index.ts";
-import type { Session, Target } from "../sites/index.ts";
+import { Inquiry, type Session, type Target } from "../sites/index.ts";
 import {
   type Command,
+  elementsOf,
   errorFrame,
   errorKindOf,
   type Frame,
   isError,
+  isNil,
   isOwnError,
   isRetryable,
   lineOf,
+  newToken,
   startsWith,
 } from "../wire/index.ts";
 import type { Caller } from "./caller.ts";
@@ -37,6 +40,15 @@ const isOverLimits = (error: Frame): boolean =>
   errorKindOf(error) === ROUND_LIMIT ||
   startsWith(error, "-ERR SHERD_TRANSACTION_TOO_COSTLY:") ||
   startsWith(error, "-ERR SHERD_VALUES_TOO_LARGE:");
+
+/**
+ * Whether a stored reply is all that the client expects. That of a transaction lacks the commands that the client's node
+ * runs itself, such as PUBLISH.
+ */
+function isWholeReply(reply: Frame, elements: number | undefined): boolean {
+  if (isError(reply)) return elements === undefined && isOwnError(reply);
+  return elements === undefined || isNil(reply) || (startsWith(reply, "*") && elementsOf(reply).length === elements);
+}
 
 /** Whether the reply shows that its attempt had no effect. */
 export const isRefusal = (reply: Frame | undefined): boolean =>
@@ -92,6 +104,7 @@ export class Attempts {
   #sessionRefusal: string | undefined;
   /** The reason for the verdict `unknown`. */
   #why: string | undefined;
+  #inquiry: { readonly inquiry: Inquiry; readonly elements: number | undefined; readonly sinceMs: number } | undefined;
   readonly #caller: Caller;
 
   /** `commands` are those that the request runs. */
@@ -260,6 +273,36 @@ export class Attempts {
       yield upstream.pause.wakeAtTick();
   }
 
+  /**
+   * A client whose password has been refused cannot repeat its write in doubt. This cancels the write with another login,
+   * which returns its reply if it has run. `elements` is the number of commands, if the request is a transaction.
+   */
+  inquire(elements: number | undefined): void {
+    const { upstream, shared } = this.#caller;
+    const session = this.#session;
+    if (upstream.notRun === undefined || !this.isInDoubt || session === undefined) return;
+    const inquiry = new Inquiry(newToken(shared.env), upstream.state?.resp ?? 2, elements === undefined);
+    this.#inquiry = { inquiry, elements, sinceMs: shared.env.monotonicMs() };
+    this.#session = undefined;
+    this.#cancel(session, inquiry);
+  }
+
+  /** Returns the request's reply if `inquire` has found one. Otherwise `giveUp` says whether the request is still in doubt. */
+  *awaitStoredReply(): Task<Frame | undefined> {
+    if (this.#inquiry === undefined) return undefined;
+    const { inquiry, elements, sinceMs } = this.#inquiry;
+    const { upstream, shared } = this.#caller;
+    const { cancellations, env, limits } = shared;
+    while (!inquiry.isDone && env.monotonicMs() - sinceMs < limits.pauseMsMax && !cancellations.takeTurnToGiveUp())
+      yield upstream.pause.wakeAtTick();
+    const { outcome } = inquiry;
+    if (outcome === undefined) return undefined;
+    const hasRun = outcome !== "cancelled" && !(isError(outcome) && isOverLimits(outcome));
+    if (hasRun && !isWholeReply(outcome, elements)) return undefined;
+    this.#final();
+    return hasRun ? outcome : undefined;
+  }
+
   /** Ends the request after the verdict `unknown` or the longest pause, and returns the reply for its writes. */
   giveUp(): Frame {
     const { upstream, shared } = this.#caller;
@@ -282,13 +325,14 @@ export class Attempts {
   }
 
   /** A late attempt must not overwrite a later write, so all writes on the request's keys wait until none can run. */
-  #cancel(session: Session): void {
-    const { order, cancellations } = this.#caller.shared;
+  #cancel(session: Session, inquiry?: Inquiry): void {
+    const { upstream, shared } = this.#caller;
+    const { order, cancellations, sites } = shared;
     session.hasStrayAttempt = true;
     const onDone = order.claimForAll(this.#commands, this.#slot);
-    const cancellation = { session, slot: this.#slot, onDone };
+    const cancellation = { session, slot: this.#slot, inquiry, onDone };
     session.pool.handOver(session, this, cancellation);
-    cancellations.add(cancellation, this.#caller.upstream.login);
+    cancellations.add(cancellation, upstream.notRun === undefined ? upstream.login : sites.active?.login);
   }
 
   /** An error may be a node's refusal, after which the shard still stores the session's earlier reply. */

@@ -1,3 +1,4 @@
+import { latin1Bytes } from "../../base/index.ts";
 import { type Command, type Frame, startsWith } from "../wire/index.ts";
 import type { Caller } from "./caller.ts";
 
@@ -7,6 +8,10 @@ export const ROUND_COMMANDS_MAX = 256;
 export const BATCH_COMMANDS_MAX = 1_024;
 /** A larger command is sent alone. */
 export const BATCH_BYTES_MAX: number = 1024 * 1024;
+
+/** The replies that the proxy gives for a transaction's MULTI and its queued commands. */
+export const OK: Frame = latin1Bytes("+OK\r\n");
+export const QUEUED: Frame = latin1Bytes("+QUEUED\r\n");
 
 /** Adds the commands that have arrived to `batch`, as long as they are accepted and fit. */
 export function gather(
@@ -35,5 +40,9 @@ export function deliver(caller: Caller, command: Command, reply: Frame): void {
   if (command.isAdministrative && !startsWith(reply, "-NOPERM") && !startsWith(reply, "-NOAUTH"))
     caller.shared.sites.active?.onAdministration();
   caller.shared.counts.commands += 1;
-  caller.output.reply(command.reply?.(caller.endpoint, upstream.state?.resp ?? 2) ?? reply);
+  const frame = command.reply?.(caller.endpoint, upstream.state?.resp ?? 2) ?? reply;
+  // A transaction is withheld as a whole, unless the reply to its EXEC follows.
+  const { notRun } = upstream;
+  if (notRun !== undefined && (reply === notRun || reply === OK || reply === QUEUED)) caller.output.withhold(frame);
+  else caller.output.reply(frame);
 }

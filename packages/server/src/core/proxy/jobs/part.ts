@@ -7,7 +7,7 @@ import {
   ROUND_LIMIT,
   WHOLE_ROUND,
 } from "../../execution/commands/index.ts";
-import type { Exchange } from "../client/index.ts";
+import type { Exchange, Task } from "../client/index.ts";
 import type { LaneRequest } from "../lanes/index.ts";
 import {
   Command,
@@ -22,9 +22,9 @@ import {
   lineOf,
 } from "../wire/index.ts";
 import { Attempts, type Sink, type Verdict } from "./attempts.ts";
+import { OK, QUEUED } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 import { NO_SHARD } from "./shards.ts";
-import { OK, QUEUED } from "./transaction.ts";
 import { commandsOf, isTransaction, type Unit, type WholeTransaction } from "./unit.ts";
 
 /** The options of SHERD.ROUND, in their order. */
@@ -261,6 +261,21 @@ export class Part {
     if (next === undefined) return;
     this.commands = [];
     for (const unit of next) this.add(unit);
+  }
+
+  /** Asks for the outcome of the current request, if that is in doubt and the client's password has been refused. */
+  inquire(): void {
+    this.attempts.inquire(this.replyCount === 1 ? undefined : this.commands.length);
+  }
+
+  /** Completes the current request if `inquire` shows that it has run. */
+  *awaitStoredReply(): Task {
+    const isSingle = this.replyCount === 1;
+    const reply = yield* this.attempts.awaitStoredReply();
+    if (reply === undefined || (!isSingle && isNil(reply))) return;
+    if (isSingle) this.replies.push(reply);
+    else this.#regroup(elementsOf(reply));
+    this.#nextRequest();
   }
 
   /** Fails the current request. */

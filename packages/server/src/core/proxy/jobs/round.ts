@@ -28,10 +28,20 @@ export function* runParts(caller: Caller, parts: readonly Part[], mayAttempt?: (
       const failed = mayContinue ? yield* attempt(caller, open, open === parts, mayAttempt) : undefined;
       if (failed !== undefined) mayContinue = yield* upstream.retry(failed.attempts.error);
       else if (mayContinue) upstream.pause.end();
-      if (!mayContinue) for (const part of open) while (!part.isDone) part.giveUp();
+      if (!mayContinue) yield* giveUp(open);
     }
   } finally {
     for (const part of parts) part.release();
+  }
+}
+
+/** Ends the parts that cannot be sent any more. */
+function* giveUp(parts: readonly Part[]): Task {
+  const open = parts.filter(({ isDone }) => !isDone);
+  for (const part of open) part.inquire();
+  for (const part of open) {
+    yield* part.awaitStoredReply();
+    while (!part.isDone) part.giveUp();
   }
 }
 

@@ -11,12 +11,10 @@ import {
   REFUSED_BYTES,
 } from "../wire/index.ts";
 import { Attempts, type Verdict } from "./attempts.ts";
-import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver } from "./batch.ts";
+import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver, OK, QUEUED } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
 const GUARD: Uint8Array = encodeCommand(["SHERD.ROUND", "GUARD"]);
-export const OK: Frame = latin1Bytes("+OK\r\n");
-export const QUEUED: Frame = latin1Bytes("+QUEUED\r\n");
 const ABORTED = latin1Bytes("-EXECABORT Transaction discarded because of previous errors.\r\n");
 
 const nameOf = (command: Command | undefined): string | undefined => command?.spec?.name;
@@ -87,12 +85,13 @@ class Transaction {
       if (verdict === "final") return upstream.pause.end();
       if (verdict === "unknown" || !(yield* upstream.retry(attempts.error))) break;
     }
-    const error = attempts.giveUp();
+    attempts.inquire(this.#queued.length + batch.filter((command) => command !== this.#multi).length - 1);
+    const reply = (yield* attempts.awaitStoredReply()) ?? attempts.giveUp();
     for (const command of batch) {
       // An error for MULTI alone would let the following commands run one by one.
       if (command === this.#multi) deliver(this.#caller, command, OK);
       else if (isExec && command !== batch.at(-1)) deliver(this.#caller, command, QUEUED);
-      else deliver(this.#caller, command, isExec && this.#isAborted ? ABORTED : error);
+      else deliver(this.#caller, command, isExec && this.#isAborted ? ABORTED : reply);
     }
     if (this.#link !== undefined || upstream.watchedKey !== undefined) upstream.drop();
     if (batch.at(-1) !== this.#multi) this.#abort();

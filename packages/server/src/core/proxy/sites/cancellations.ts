@@ -12,6 +12,7 @@ import {
   isRetryable,
   lineOf,
 } from "../wire/index.ts";
+import type { Inquiry } from "./inquiry.ts";
 import { viewIn } from "./probe.ts";
 import type { Session } from "./session-pool.ts";
 import { SideRequest } from "./side-request.ts";
@@ -23,12 +24,16 @@ const PENDING_MAX = 50_000;
 const WRITES_PER_REQUEST_MAX = 256;
 /** Each request takes a file descriptor. */
 const REQUESTS_MAX = 8;
+/** While all logins are denied, one waiting client gives up this often. It may then reconnect with a login that works. */
+const DENIED_MS_MAX = 2_000;
 
 /** A write in doubt that nobody repeats any more. */
 export interface Cancellation {
   /** Its last sequence number is the write's. */
   readonly session: Session;
   readonly slot: Slot;
+  /** It is defined if a client waits for the write's outcome. */
+  readonly inquiry?: Inquiry | undefined;
   /** The write has run, or never will. */
   onDone(): void;
 }
@@ -44,6 +49,8 @@ interface Queue {
   failures: number;
   /** The number of requests in a row that a full node has refused. */
   refusals: number;
+  /** The number of requests whose login was denied. Each passes the turn to another login. */
+  denials: number;
   dueMs: number;
 }
 
@@ -64,6 +71,8 @@ export class Cancellations {
   #login: Uint8Array | undefined;
   /** The number of logins that have been offered since a node has refused `#login`. It is undefined while none has. */
   #offers: number | undefined;
+  /** Since when requests have been denied, without a success or a client that has given up. */
+  #deniedSinceMs: number | undefined;
 
   constructor(env: ProxyEnv, log: RateLimitedLog, sites: Sites) {
     this.#env = env;
@@ -75,7 +84,7 @@ export class Cancellations {
     return this.size >= PENDING_MAX;
   }
 
-  /** `login` is the AUTH command of the write's client. */
+  /** `login` is the AUTH command that is tried first. */
   add(write: Cancellation, login: Uint8Array | undefined): void {
     assert(write.session.owner === write, "a cancellation owns its session");
     const shard = write.session.pool.shardOf(write.slot);
@@ -85,6 +94,7 @@ export class Cancellations {
       route: undefined,
       failures: 0,
       refusals: 0,
+      denials: 0,
       dueMs: 0,
     };
     this.#queues.set(shard, queue);
@@ -98,6 +108,14 @@ export class Cancellations {
     if (this.#offers === undefined) return;
     this.#offers += 1;
     if (this.#env.random32() % this.#offers === 0) this.#login = login;
+  }
+
+  /** Whether the calling client should stop waiting for its inquiry. It then must. */
+  takeTurnToGiveUp(): boolean {
+    const nowMs = this.#env.monotonicMs();
+    if (this.#deniedSinceMs === undefined || nowMs - this.#deniedSinceMs < DENIED_MS_MAX) return false;
+    this.#deniedSinceMs = undefined;
+    return true;
   }
 
   tick(elapsedMs: number): void {
@@ -125,21 +143,24 @@ export class Cancellations {
     const { site } = route;
     const writes = new Map<Cancellation, Uint8Array[]>();
     for (const [write, step] of queue.steps) {
-      const { session, slot } = write;
+      const { session, slot, inquiry } = write;
+      const words = ["SHERD.CANCELSLOT", `${slot}`, session.id, `${session.sequence}`];
       // A write at a former site cannot overwrite anything here.
       if (session.pool !== site.sessions) this.#finish(queue, write, false);
       else if (step === "close") writes.set(write, session.pool.commandsToCloseCopies(session, slot));
-      else writes.set(write, [encodeCommand(["SHERD.CANCELSLOT", `${slot}`, session.id, `${session.sequence}`])]);
+      else writes.set(write, inquiry?.commandsFor(words) ?? [encodeCommand(words)]);
       if (writes.size === WRITES_PER_REQUEST_MAX) break;
     }
     if (writes.size === 0) return;
     const address = this.#addressFor(queue, route);
-    const opening = [encodeCommand(["SHERD.VIEW", `${site.knownVersion}`]), ...(this.#login ? [this.#login] : [])];
+    const login = inTurn([...new Set([this.#login, ...site.logins])], queue.denials);
+    const opening = [encodeCommand(["SHERD.VIEW", `${site.knownVersion}`]), ...(login ? [login] : [])];
     const timeoutMs = Math.min(HEDGE_AFTER_MS * 2 ** queue.failures, REQUEST_MS_MAX);
     queue.route = route;
     queue.request = new SideRequest(site.network, address, [opening, ...writes.values()].flat(), timeoutMs, (all) => {
       const view = all[0] && viewIn(all[0]);
       const replies = view !== undefined && site.accepts(view) ? all.slice(opening.length) : [];
+      if (replies.some(isDenial)) queue.denials += 1;
       let hasProgress = false;
       for (const [write, commands] of writes) {
         // The connection has ended before the replies for this write and all later ones.
@@ -167,16 +188,21 @@ export class Cancellations {
     const isCancel = queue.steps.get(write) === "cancel";
     const error = replies.find((reply) => isError(reply) && !(isCancel && isOwnError(reply)));
     if (error === undefined) {
-      coverageProbe("proxy: write in doubt cancelled");
-      this.#offers = undefined;
       // If the write has run, this is its stored reply.
-      if (isCancel) write.session.pool.onReply(write.session, (replies[0] as Frame).length);
+      const reply = replies.at(-1) as Frame;
+      this.#offers = undefined;
+      if (isCancel && write.inquiry?.onReply(reply) === false) return true;
+      coverageProbe("proxy: write in doubt cancelled");
+      if (isCancel) write.session.pool.onReply(write.session, reply.length);
       this.#finish(queue, write, isCancel);
       return true;
     }
     if (isTransient(error)) return false;
-    if (isDenial(error)) this.#offers = 0;
-    else if (isCancel) {
+    if (isDenial(error)) {
+      this.#offers = 0;
+      this.#deniedSinceMs ??= this.#env.monotonicMs();
+    } else if (isCancel) {
+      write.inquiry?.onReply(error);
       queue.steps.set(write, "close");
       return true;
     }
@@ -189,6 +215,8 @@ export class Cancellations {
     const { session } = write;
     queue.steps.delete(write);
     this.size -= 1;
+    this.#deniedSinceMs = undefined;
+    if (write.inquiry !== undefined) write.inquiry.isDone = true;
     if (isSessionUsable) session.pool.giveBack(session, write, this.#env.monotonicMs());
     else session.pool.retire(session, write);
     write.onDone();

@@ -14,6 +14,7 @@
  */
 
 export { Cancellations } from "./cancellations.ts";
+export { Inquiry } from "./inquiry.ts";
 export type { Peer } from "./peer.ts";
 export type { Session } from "./session-pool.ts";
 export { Silence } from "./silence.ts";

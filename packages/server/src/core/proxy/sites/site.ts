@@ -79,6 +79,11 @@ export class Site implements ChoiceOwner, PeerOwner {
     return this.#ownLogin ?? this.#clientLogin;
   }
 
+  /** The logins that may be allowed to cancel a write. Without one, a connection has the user `default`. */
+  get logins(): (Uint8Array | undefined)[] {
+    return [...new Set([this.#ownLogin, this.#clientLogin, this.sessionLogin, undefined])];
+  }
+
   /** Returns the shard's leader, as the site's node has last named it. */
   leaderOf(shard: number): Peer | undefined {
     const name = this.#leaders.get(shard);

@@ -8,6 +8,7 @@ import {
   type GroupId,
   hashTagOfSlot,
   LEVEL_NEWEST,
+  latin1,
   latin1Bytes,
   SLOT_COUNT,
   type Slot,
@@ -45,6 +46,7 @@ import type { SharedState } from "./state/index.ts";
 const INVALID_NUMBER = err("session ids and sequence numbers must be integers between 1 and 2^53 - 1");
 const NOT_ALLOWED_IN_ONCE = err("SHERD.ONCE cannot wrap this command: it deduplicates only commands on keys and EXEC");
 const INVALID_SLOT = err("Invalid slot");
+const INVALID_MARKER = err("a marker has 8 to 64 digits and lowercase letters");
 const MAY_NOT_WRITE = errorReply("NOPERM", "Only a user who may run some write command can have a session");
 
 const CHANGES_DATA: readonly CommandSpec[] = allCommands
@@ -52,6 +54,21 @@ const CHANGES_DATA: readonly CommandSpec[] = allCommands
   .filter(({ flags }) => flags.includes("write"));
 
 const PEXPIREAT = commandByName(latin1Bytes("pexpireat")) as CommandSpec;
+const XCLAIM = commandByName(latin1Bytes("xclaim")) as CommandSpec;
+const MARKER = /^[0-9a-z]{8,64}$/;
+const MARKER_BYTES_MAX = 64;
+
+/**
+ * Returns a write that changes nothing. No expiry time is below 0, so PEXPIREAT replies 0, but so do many real writes.
+ * XCLAIM on a missing key fails with an error that quotes the key, which is thus a reply that no other write has stored.
+ */
+function writeWithoutEffect(slot: Slot, marker: Uint8Array | undefined): ShardCommand | ErrorReply {
+  const tag = hashTagOfSlot(slot);
+  if (marker === undefined) return { spec: PEXPIREAT, args: [tag, "0", "GT"].map(latin1Bytes) };
+  const text = latin1(marker.subarray(0, MARKER_BYTES_MAX + 1));
+  if (!MARKER.test(text)) return INVALID_MARKER;
+  return { spec: XCLAIM, args: [`${tag}sherd-cancelled:${text}`, text, text, "0", "0-0"].map(latin1Bytes) };
+}
 
 /** Whether the command opens or closes a session, or cancels one of its writes. */
 export const isSessionCommand = (spec: CommandSpec): boolean =>
@@ -135,14 +152,15 @@ export class SessionCommands {
   }
 
   /**
-   * No expiry time is below 0, so this write changes nothing. Being an ordinary write, it follows a slot that has moved,
-   * and waits for a prepared cross-shard batch that has the same number.
+   * Being an ordinary write, a cancellation follows a slot that has moved, and waits for a prepared cross-shard batch
+   * that has the same number.
    */
   #cancellation(sent: ShardCommand, slot: Slot, group: GroupId): InFlightRequest | Reply {
-    if (!arityFits(sent.spec, sent.args.length)) return wrongArity(sent.spec.name);
-    const [session, sequence] = sent.args.slice(1).map(numberOf);
+    if (sent.args.length < 3 || sent.args.length > 4) return wrongArity(sent.spec.name);
+    const [session, sequence] = sent.args.slice(1, 3).map(numberOf);
     if (session === undefined || sequence === undefined) return INVALID_NUMBER;
-    const command = { spec: PEXPIREAT, args: [hashTagOfSlot(slot), "0", "GT"].map(latin1Bytes) };
+    const command = writeWithoutEffect(slot, sent.args[3]);
+    if ("kind" in command) return command;
     const request = new SessionRequest(this.#client, sent, command, slot, group, this.#shared.timer.arrivalUs());
     request.sessionHeader = { session, sequence, ackedBelow: sequence, isFromClient: true };
     return request;

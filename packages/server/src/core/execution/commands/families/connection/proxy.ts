@@ -205,10 +205,10 @@ export const proxyCommands: Readonly<
   cancelSlot: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.cancelslot",
-    syntax: "SHERD.CANCELSLOT slot session number",
+    syntax: "SHERD.CANCELSLOT slot session number [marker]",
     summary:
-      "Uses up the number with a write that changes nothing, for any user who may run some write command. It returns 0, or the stored reply of the write that had the number.",
-    arity: 4,
+      "Uses up the number with a write that changes nothing, for any user who may run some write command. It returns 0, or the stored reply of the write that had the number. With a marker of 8 to 64 digits and lowercase letters, it returns an error that quotes the marker instead of 0.",
+    arity: -4,
   }),
   await: defineCommand("connection", {
     name: "sherd.await",
