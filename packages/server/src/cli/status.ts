@@ -207,11 +207,13 @@ function describeDataSize({ dataSize }: ClusterStatus): string[] {
   return [`Logical size of the data: ${isComplete ? "" : "at least "}${describeSize(bytes)}${ceiling}.`];
 }
 
-function describeArchive({ restorableToMs }: ClusterStatus): string[] {
-  if (restorableToMs === undefined) return [];
+function describeArchive({ restorableToMs, archivers }: ClusterStatus): string[] {
+  const counts =
+    archivers === undefined ? [] : [`Archivers: ${archivers.active} active, ${archivers.waiting} waiting.`];
+  if (restorableToMs === undefined) return counts;
   const newest =
     restorableToMs === 0 ? "none yet; the archiver must complete a base" : new Date(restorableToMs).toISOString();
-  return [`Newest restorable time of the continuous backup: ${newest}.`];
+  return [[`Newest restorable time of the continuous backup: ${newest}.`, ...counts].join(" ")];
 }
 
 /** The cluster map does not show whether a promotion has fenced the cluster, so the warning is always given. */

@@ -55,6 +55,8 @@ export interface ClusterStatus extends ProductionSummary {
   readonly comparison?: ComparisonSummary | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
   readonly restorableToMs?: number | undefined;
+  /** The archivers that the nodes have heard from lately. */
+  readonly archivers?: NodeReport["archivers"];
   /** Set if the setting `ordered-pipelines` is `yes`. */
   readonly orderedPipelines?: true | undefined;
   /** What a second shard would mean, in lines for people. Undefined if the cluster has several. */
@@ -254,6 +256,7 @@ export function summarize(
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
+    archivers: archiversOf([...replies.values()]),
     ...readOnlyStateOf(map, [...replies.values()]),
     ...(pipelineOrderOf(map) === true && { orderedPipelines: true }),
     ...(map.shards.length === 1 && { splitWarning: secondShardWarning(pipelineOrderOf(map) === true) }),
@@ -302,6 +305,13 @@ function readOnlyStateOf(
 function newestRestorableTime(reports: readonly NodeReport[]): number | undefined {
   const times = reports.flatMap(({ restorableToMs }) => restorableToMs ?? []);
   return times.length === 0 ? undefined : Math.max(...times);
+}
+
+/** An archiver may not reach every node. */
+function archiversOf(reports: readonly NodeReport[]): ClusterStatus["archivers"] {
+  const counts = reports.flatMap(({ archivers }) => archivers ?? []);
+  const most = (role: "active" | "waiting"): number => Math.max(...counts.map((one) => one[role]));
+  return counts.length === 0 ? undefined : { active: most("active"), waiting: most("waiting") };
 }
 
 function summarizeNodes(

@@ -88,6 +88,7 @@ const replySchema = z.looseObject({
     .optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   restorableToMs: integer.optional(),
+  archivers: z.looseObject({ active: integer, waiting: integer }).optional(),
   setup: z
     .looseObject({
       withoutPassword: z.array(z.string()),

@@ -77,6 +77,17 @@ export const NODE: readonly MetricDefinition[] = [
     collect: ({ node }) => (node.restorableToMs === undefined ? [] : one(node.restorableToMs / 1_000)),
   },
   {
+    name: "sherd_archivers",
+    type: "gauge",
+    heading: "Node",
+    help: "Archivers that this node has heard from in the last 10 s, with the state `active` or `waiting`. Take the maximum over the nodes. Only the restorable time shows that an active one stores anything. There is no sample without a continuous backup.",
+    labels: ["state"],
+    collect: ({ node: { archivers } }) =>
+      archivers === undefined
+        ? []
+        : [...one(archivers.active, { state: "active" }), ...one(archivers.waiting, { state: "waiting" })],
+  },
+  {
     name: "sherd_standby_lag_seconds",
     type: "gauge",
     heading: "Node",

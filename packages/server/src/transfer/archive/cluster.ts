@@ -24,6 +24,7 @@ import { sentence } from "../../remote/types.ts";
 import { isUnknownCommand, listOf, outageOf, textOf } from "../data/index.ts";
 import { readChunks } from "./chunk-reader.ts";
 import { NodeConnections } from "./node-connections.ts";
+import { randomId } from "./timeline.ts";
 import type { ArchivedCluster, OpenRows } from "./types.ts";
 
 /** If some replicas have dropped an entry, the unavailable ones get this long to return with it. */
@@ -100,6 +101,7 @@ class RemoteCluster implements ArchivedCluster {
   readonly #seed: RespAddress;
   readonly #connections: NodeConnections;
   readonly #leaseName: string;
+  readonly #id: string = randomId();
   readonly #mapCommand: Args;
   #map: ClusterMap | undefined;
   #leaders: ReadonlyMap<number, string> = new Map();
@@ -176,6 +178,14 @@ class RemoteCluster implements ArchivedCluster {
       await this.#ask(node, args).finally(() => this.#renewing.delete(name));
     });
     await withTimeout(CONFIRMATION_WAIT_MS, Promise.all(renewals));
+  }
+
+  async setWaiting(isWaiting: boolean): Promise<void> {
+    const args = ["LEASE", this.#leaseName, isWaiting ? "WAITING" : "ACTIVE", this.#id];
+    // The replies do not matter, because the count is only for display. Nodes of 0.10.0 refuse this form.
+    const calls = this.#allNodes().map((node) => this.#connections.call(node, args));
+    // The nodes may be replaced during a long wait, and a refused password must be reported before the takeover.
+    await withTimeout(CONFIRMATION_WAIT_MS, Promise.all([...calls, this.map()]));
   }
 
   close(): void {

@@ -6,7 +6,9 @@ import { describeRestorable } from "../restore/choice.ts";
 import type { FollowOptions } from "./follow.ts";
 import { asDamage } from "./frames.ts";
 import { Catalog, checkArchive, follow, type Span } from "./index.ts";
+import { applyRetention } from "./retention.ts";
 import { FakeCluster, type Hook, memoryStore } from "./testing/fakes.ts";
+import { newBaseId, Timeline } from "./timeline.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -195,7 +197,7 @@ test("an archiver that the writes outrun advances in small steps, and says that 
   await expectIntact();
 });
 
-test("an idle cluster changes only the head, and keeps its only base beyond the window", async () => {
+test("an idle cluster changes only the head after one segment, and keeps its only base beyond the window", async () => {
   cluster.isBusy = false;
   start({ keepMs: 10 });
   await archived();
@@ -205,7 +207,9 @@ test("an idle cluster changes only the head, and keeps its only base beyond the 
   start({ keepMs: 10 });
   await archived(100);
   expect((await expectIntact())[0]?.toMs).toBeGreaterThan(1e8);
-  expect(names("").filter((name) => !before.includes(name) && !/(\/start|\.head)$/.test(name))).toEqual([]);
+  expect(names("").filter((name) => !before.includes(name) && !/(\/start|\.head)$/.test(name))).toEqual(
+    names(".segment").slice(-1),
+  );
 });
 
 test("of two archivers one stands by, and takes over", async () => {
@@ -316,30 +320,83 @@ test.each(["a", "b"])("retention keeps all of another cluster, also with the sam
   expect(count("the archive of another cluster")).toBe(1);
 });
 
-test("a second archiver keeps the rows of a base that the first one can still complete", async () => {
-  let isSlow = true;
-  cluster.isBusy = false;
-  const failing =
-    (isFailing: () => boolean): Hook =>
-    (call) => {
-      if (call === "openRows" && isFailing()) throw new SherdError("SHERD_UNREACHABLE", "It is slow.");
-    };
-  let idleHeads = 0;
-  const onStore: Hook = (call) => {
-    if (call.startsWith("changed")) idleHeads = call.endsWith("head") ? idleHeads + 1 : 0;
+const segmentNumber = (): number => Number(/(\d+)\.segment$/.exec(names(".segment").at(-1) ?? "")?.[1]);
+const recording =
+  (changes: string[]): Hook =>
+  (call) => {
+    if (call.startsWith("changed")) changes.push(call);
   };
-  start({ onStore, onCluster: failing(() => isSlow && names(".rows").length > 0) });
-  await until(() => count("It is slow.") === 1);
-  flush();
-  // A further segment of the first archiver would make the second one stand by.
-  await until(() => names(".markers").length > 0 && idleHeads >= 3);
-  start({ onCluster: failing(() => true) });
-  await until(() => count("It is slow.") === 2);
-  const { renewals } = cluster;
-  await until(() => cluster.renewals > renewals + 60);
-  isSlow = false;
+const cutOff =
+  (isCutOff: () => boolean): Hook =>
+  () => {
+    if (isCutOff()) throw new SherdError("SHERD_UNREACHABLE", "It is down.");
+  };
+
+test.each(["busy", "idle"])(
+  "a second archiver of a cluster that is %s waits, and the first yields to it after a stall",
+  async (state) => {
+    let isCutOff = false;
+    const [ofFirst, ofSecond]: [string[], string[]] = [[], []];
+    cluster.isBusy = state === "busy";
+    start({ intervalMs: 30, onStore: recording(ofFirst), onCluster: cutOff(() => isCutOff) });
+    await archived();
+    // The second one's time passes only while the first one changes the archive, so a slow host causes no takeover.
+    let seen = ofFirst.length;
+    let looks = 0;
+    const onStore: Hook = (call) => {
+      recording(ofSecond)(call);
+      if (isCutOff || ofSecond.length > 0 || call !== "folders") return;
+      if (ofFirst.length < seen + 2) throw new SherdError("SHERD_STORAGE_UNAVAILABLE", "It is slow.");
+      looks += 1;
+      // Each look lists two folders.
+      if (looks % 2 === 0) seen = ofFirst.length;
+    };
+    start({ intervalMs: 30, onStore });
+    await until(() => looks >= 8);
+    expect([ofSecond, cluster.waiting.size, count("continuing")]).toEqual([[], 1, 0]);
+
+    isCutOff = true;
+    await until(() => ofSecond.some((call) => call.endsWith("head")));
+    expect([ofSecond[0], cluster.waiting.size]).toEqual([expect.stringMatching(/segment$/), 0]);
+    ofFirst.length = 0;
+    isCutOff = false;
+    await until(() => count("has taken over") > 0);
+    expect(ofFirst).toEqual([]);
+    await archived();
+    await expectIntact();
+  },
+);
+
+test("only after a clean stop does the next archiver continue without a wait", async () => {
+  start();
   await archived();
-  await expectIntact();
+  const killed = new Map(objects);
+  await stop();
+  for (const waits of [0, 1]) {
+    start();
+    await archived();
+    await expectIntact();
+    expect(count("standing by")).toBe(waits);
+    objects = killed;
+  }
+});
+
+test("retention keeps the rows of a base that a later archiver can still complete", async () => {
+  start();
+  await archived();
+  await stop();
+  const [timeline, lastCreated] = [new Timeline(memoryStore(objects), 1), segmentNumber()];
+  const rows = [lastCreated, lastCreated + 1].map((first) => timeline.rowsName(newBaseId(first), groupId(1)));
+  for (const name of rows) objects.set(name, new Uint8Array(1));
+  const { state } = await timeline.header(lastCreated);
+  await applyRetention(timeline, {
+    keepFromMs: 0,
+    cluster: state,
+    lastCreated,
+    copying: undefined,
+    isIntact: async () => true,
+  });
+  expect(rows.map((name) => objects.has(name))).toEqual([false, true]);
 });
 
 test("an archiver that was cut off begins no timeline if another one has stored the dropped entries", async () => {
@@ -357,7 +414,7 @@ test("an archiver that was cut off begins no timeline if another one has stored 
   await archived();
   cluster.droppedBelow = cluster.entriesOf(1).length + 2;
   isCutOff = false;
-  await until(() => count("standing by") > 0);
+  await until(() => count("has taken over") > 0);
   expect(count("ends, because")).toBe(0);
 });
 

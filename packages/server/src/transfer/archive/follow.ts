@@ -4,14 +4,13 @@ import type { ObjectStore } from "../objects/index.ts";
 import { essential, Failures } from "./failures.ts";
 import { asDamage } from "./frames.ts";
 import { Superseded } from "./segment-writer.ts";
+import { standBy } from "./standby.ts";
 import { Tasks } from "./tasks.ts";
 import { Timeline } from "./timeline.ts";
 import { type FollowerOptions, TimelineFollower } from "./timeline-follower.ts";
 import type { ArchivedCluster } from "./types.ts";
 
 const INTERVAL_MS = 1_000;
-/** An archiver that stands by takes over if the archive has not changed between two looks this many intervals apart. */
-const STANDBY_INTERVALS = 10;
 /** How long a stop waits for the last entries to be stored. Docker kills a container after 10 s. */
 const STOP_MS_MAX = 5_000;
 
@@ -24,6 +23,8 @@ export type FollowOptions = Omit<FollowerOptions, "intervalMs" | "failures"> & {
 interface Start {
   readonly timeline: Timeline;
   readonly last?: SegmentHeader;
+  /** The archive's last writer has not stopped cleanly, and may still be running. */
+  readonly mayBeInUse?: boolean;
 }
 
 /**
@@ -65,8 +66,8 @@ async function followTimelines(
   const { notify } = options;
   const tasks = new Tasks({ ...options, signal: stop });
   const find = (): Promise<Start> => tasks.retry(essential("read the archive"), () => findStart(objects, notify));
-  for (let next: Start | undefined; ; ) {
-    next ??= await find();
+  const wait = (endsAtStop: boolean) => standBy(objects, cluster, { ...options, signal: stop }, endsAtStop);
+  for (let next = await find(); ; ) {
     if (next.last !== undefined) cluster.recall(next.timeline.mapOf(next.last), next.last.seed);
     const identity = identityOf(await tasks.retry(essential("reach the cluster"), () => cluster.map()));
     if (next.last !== undefined && !isSameCluster(next.last.state, identity)) {
@@ -74,8 +75,13 @@ async function followTimelines(
         `${objects.locationOf()} has the archive of another cluster, whose timelines are kept until you remove them. ` +
           "A new timeline begins once no other process writes there. Use one destination for each cluster.",
       );
-      await standBy(objects, tasks);
+      await wait(false);
       next = await find();
+    } else if (next.mayBeInUse === true) {
+      notify(`standing by until no other process writes to ${objects.locationOf()}`);
+      await wait(true);
+      next = { ...(await find()), mayBeInUse: false };
+      continue;
     }
     const { timeline, last }: Start = next;
     notify(`${last === undefined ? "beginning" : "continuing"} timeline ${timeline.number} in ${objects.locationOf()}`);
@@ -87,10 +93,9 @@ async function followTimelines(
       await tasks.pause();
     } catch (error) {
       if (!(error instanceof Superseded)) throw error;
-      notify(`standing by, because another process writes to ${objects.locationOf()}`);
+      notify(`another process has taken over ${objects.locationOf()}`);
       options.failures.hasWorked = true;
-      next = undefined;
-      await standBy(objects, tasks);
+      next = { ...(await find()), mayBeInUse: true };
     }
   }
 }
@@ -98,22 +103,10 @@ async function followTimelines(
 async function findStart(objects: ObjectStore, notify: (line: string) => void): Promise<Start> {
   const timeline = (await Timeline.allIn(objects)).at(-1);
   if (timeline === undefined) return { timeline: new Timeline(objects, 1) };
-  const { number, header } = await timeline.end();
+  const { number, header, isStopped } = await timeline.end();
+  const mayBeInUse = header !== undefined && isStopped !== true;
   const segment = number === 0 ? undefined : await timeline.segment(number).catch(asDamage);
   if (segment instanceof SherdError) notify(`timeline ${timeline.number} ends, because ${segment.detail}`);
-  else if (header?.number === number) return { timeline, last: header };
-  return { timeline: new Timeline(objects, timeline.number + 1) };
-}
-
-async function standBy(objects: ObjectStore, tasks: Tasks): Promise<void> {
-  const look = async (): Promise<string> => {
-    const header = (await (await Timeline.allIn(objects)).at(-1)?.end())?.header;
-    return `${header?.id} ${header?.state.restorableToMs}`;
-  };
-  for (let before: string | undefined; ; ) {
-    const now = await tasks.retry(essential("read the archive"), look);
-    if (now === before) return;
-    before = now;
-    for (let waited = 0; waited < STANDBY_INTERVALS; waited += 1) await tasks.pause();
-  }
+  else if (header?.number === number) return { timeline, last: header, mayBeInUse };
+  return { timeline: new Timeline(objects, timeline.number + 1), mayBeInUse };
 }

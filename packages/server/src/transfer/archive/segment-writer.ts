@@ -117,9 +117,9 @@ export class SegmentWriter {
   }
 
   /** All runs must have been stored. It makes one attempt, and returns whether that has succeeded. */
-  writeHead(restorableToMs: number): Promise<boolean> {
+  writeHead(restorableToMs: number, isStopped: boolean): Promise<boolean> {
     const [timeline, last] = [this.#timeline, this.last as SegmentHeader];
-    const head: Head = { number: last.number, id: last.id, restorableToMs };
+    const head: Head = { number: last.number, id: last.id, restorableToMs, ...(isStopped && { isStopped }) };
     return this.#tasks.once(optional("write the archive's head"), async () => {
       await timeline.objects.put(timeline.headName(restorableToMs), await encodeObject(head));
       this.last = { ...last, state: extendedTo(last.state, restorableToMs) };

@@ -11,6 +11,7 @@ import { LagReporter } from "./lag-reporter.ts";
 import { NewestBase } from "./newest-base.ts";
 import { applyRetention, type RetentionInput, readBase } from "./retention.ts";
 import { SegmentWriter } from "./segment-writer.ts";
+import { STANDBY_INTERVALS } from "./standby.ts";
 import { type TaskOptions, Tasks } from "./tasks.ts";
 import type { Timeline } from "./timeline.ts";
 import type { ArchivedCluster } from "./types.ts";
@@ -64,6 +65,8 @@ export class TimelineFollower {
   #markedFor = "";
   #copy: BaseCopy | undefined;
   #needsBase: boolean;
+  /** When the last round began to be stored. */
+  #storedAtMs: number | undefined;
 
   /** `last` is undefined for a new timeline. */
   constructor(timeline: Timeline, last: SegmentHeader | undefined, cluster: ArchivedCluster, options: FollowerOptions) {
@@ -161,7 +164,9 @@ export class TimelineFollower {
     const writer = this.#writer;
     const { state } = this.#rounds;
     const completed = this.#copy?.completedBy(state.restorableToMs);
-    const isBusy = completed !== undefined || writer.hasChanges(state);
+    await this.#checkAfterStall();
+    // Even for an idle cluster, the first round gets a segment. That fences an archiver that was only paused.
+    const isBusy = completed !== undefined || writer.lastCreated === 0 || writer.hasChanges(state);
     if (isBusy) {
       const { base } = await writer.write(state, completed);
       if (base !== undefined) this.#onBase(base, map);
@@ -169,12 +174,20 @@ export class TimelineFollower {
     this.#markDoubts(map);
     if (!isStopping && this.#isDue("newest")) await writer.mustBeNewest();
     if (isStopping || this.#isDue(isBusy ? "busyHead" : "head")) {
-      const hasHead = this.#isDue("failedHead") && (await writer.writeHead(state.restorableToMs));
+      const hasHead = this.#isDue("failedHead") && (await writer.writeHead(state.restorableToMs, isStopping));
       if (hasHead) this.#doneAtMs.delete("failedHead");
       // A segment without entries extends the time just as well.
       else if (!isBusy) await writer.write(state);
     }
     this.#options.failures.hasWorked = true;
+  }
+
+  /** Another archiver may have taken over meanwhile. Unlike a segment, this one's next head would replace the other's. */
+  async #checkAfterStall(): Promise<void> {
+    const [beforeMs, nowMs] = [this.#storedAtMs, performance.now()];
+    this.#storedAtMs = nowMs;
+    if (beforeMs !== undefined && nowMs - beforeMs > (STANDBY_INTERVALS / 2) * this.#options.intervalMs)
+      await this.#writer.mustBeNewest();
   }
 
   /** Starts the background jobs that are due. */

@@ -26,6 +26,8 @@ export interface Head {
   readonly number: number;
   readonly id: string;
   readonly restorableToMs: number;
+  /** Its archiver has stopped, so another need not wait. */
+  readonly isStopped?: true;
 }
 
 export interface Segment {
@@ -38,6 +40,8 @@ export interface TimelineEnd {
   readonly number: number;
   /** The last header that can be read, with the head's time. */
   readonly header: SegmentHeader | undefined;
+  /** The archiver that wrote this header has stopped. */
+  readonly isStopped?: true;
 }
 
 const padded = (value: number, digits = 12): string => String(value).padStart(digits, "0");
@@ -142,6 +146,7 @@ export class Timeline {
         return {
           number,
           header: { ...header, state: extendedTo(header.state, head?.id === header.id ? head.restorableToMs : 0) },
+          ...(head?.id === header.id && head.isStopped && { isStopped: true }),
         };
       }
     }

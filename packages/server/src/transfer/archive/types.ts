@@ -35,6 +35,8 @@ export interface ArchivedCluster {
    * also tells them the newest restorable time, or `TIME_WITHDRAWN`. Without a time, they keep the previous one.
    */
   renewLease(keepFrom: ReadonlyMap<GroupId, Index>, restorableToMs: number | undefined): Promise<void>;
+  /** Tells all reachable nodes whether this archiver waits to take over. They only count it. */
+  setWaiting(isWaiting: boolean): Promise<void>;
   close(): void;
 }
 

@@ -6,6 +6,7 @@ import {
   ARCHIVE_LEASE_MS,
   ARCHIVE_LEASES_MAX,
   ARCHIVE_PROGRESS_MS,
+  ARCHIVER_SILENT_MS,
   ArchiveLeases,
   OTHER_LEASES_WAIT_MS,
   RECORD_INTERVAL_MS,
@@ -124,4 +125,16 @@ test("an archiver has a pin only while it stores entries or reads a base", () =>
   expect(pinAfterRenewal(6)).toBe(NOTHING);
   leases.onBaseRead();
   expect(pinAfterRenewal(6)).toBe(6);
+});
+
+test("an archiver that waits is counted, but keeps no entries and shows no backup", () => {
+  const { leases, pass } = started();
+  for (const id of ["one", "two", "two"]) leases.setWaiting(id, true);
+  expect(leases.archivers).toEqual({ active: 0, waiting: 2 });
+  expect([leases.firstKept(SHARD), leases.restorableTimesMs]).toEqual([NOTHING, []]);
+  leases.setWaiting("one", false);
+  leases.renew("archive", from(1), START_MS);
+  expect(leases.archivers).toEqual({ active: 1, waiting: 1 });
+  pass(ARCHIVER_SILENT_MS);
+  expect(leases.archivers).toEqual({ active: 0, waiting: 0 });
 });

@@ -11,6 +11,10 @@ export const ARCHIVE_LEASE_MS = 3_600_000;
 /** An archiver counts as making progress for this long after it has stored entries or read a part of a base. */
 export const ARCHIVE_PROGRESS_MS = 180_000;
 export const ARCHIVE_LEASES_MAX = 8;
+/** An archiver counts as active or waiting for this long after its last message. */
+export const ARCHIVER_SILENT_MS = 10_000;
+/** Further archivers that wait are not counted. */
+const WAITING_MAX = 64;
 /** After the first renewal, a restarted node waits this long for the renewals of other archives. */
 export const OTHER_LEASES_WAIT_MS = 30_000;
 /** The cluster map gets the restorable time when that has advanced by this much. */
@@ -29,6 +33,11 @@ interface LeaseDependencies {
   readonly mapChanges: Pick<MapChanges, "edit">;
 }
 
+export interface ArchiverCounts {
+  readonly active: number;
+  readonly waiting: number;
+}
+
 interface Lease {
   readonly keepFrom: ReadonlyMap<GroupId, Index>;
   readonly untilMs: number;
@@ -43,6 +52,8 @@ interface Lease {
 export class ArchiveLeases {
   readonly #deps: LeaseDependencies;
   readonly #leases: Map<string, Lease> = new Map();
+  /** When each waiting archiver has last said so. */
+  readonly #waitingMs: Map<string, number> = new Map();
   /** All entries are kept until this time, because an archiver may not have reached this node yet. */
   #keepsAllUntilMs: number | undefined;
   /** The restorable times of the archives that have a lease or are in the map. */
@@ -63,6 +74,19 @@ export class ArchiveLeases {
   /** The newest restorable time of each archive, which is 0 if it has none yet. */
   get restorableTimesMs(): number[] {
     return [...this.#timesMs.values()].map((timeMs) => this.#unlessInFuture(timeMs));
+  }
+
+  /** The numbers of running archivers. One that renews a lease is active, although it may be unable to store anything. */
+  get archivers(): ArchiverCounts {
+    const sinceMs = this.#deps.env.monotonicMs() - ARCHIVER_SILENT_MS;
+    const active = [...this.#leases.values()].filter(({ untilMs }) => untilMs - ARCHIVE_LEASE_MS > sinceMs).length;
+    return { active, waiting: this.#waitingMs.size };
+  }
+
+  /** An archiver that waits only gets counted. It keeps no entries, and shows no archive and no time. */
+  setWaiting(id: string, isWaiting: boolean): void {
+    this.#waitingMs.delete(id);
+    if (isWaiting && this.#waitingMs.size < WAITING_MAX) this.#waitingMs.set(id, this.#deps.env.monotonicMs());
   }
 
   /** Returns the first index that an archive needs, or infinity. */
@@ -120,6 +144,7 @@ export class ArchiveLeases {
 
   tick(nowMs: number): void {
     if (this.#keepsAllUntilMs !== undefined && nowMs >= this.#keepsAllUntilMs) this.#keepsAllUntilMs = undefined;
+    for (const [id, saidMs] of this.#waitingMs) if (nowMs - saidMs >= ARCHIVER_SILENT_MS) this.#waitingMs.delete(id);
     for (const [name, { untilMs }] of this.#leases) {
       if (nowMs < untilMs) continue;
       this.#leases.delete(name);

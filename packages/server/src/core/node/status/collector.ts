@@ -25,6 +25,7 @@ import type { Routing } from "../../replication/routing/index.ts";
 import type { Opening, Upgrade } from "../../replication/upgrade/index.ts";
 import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
+import type { ArchiveLeases } from "../archive/leases.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { BootstrapBarrier } from "../bootstrap-barrier.ts";
 import type { BacklogLimit } from "../catch-up/index.ts";
@@ -64,19 +65,21 @@ import { StallMonitor } from "./stall-monitor.ts";
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
 export type LatencySource = readonly [event: string, durations: DurationHistogram];
 
-function backupTimesOf({ map, archiveLeases: { restorableTimesMs }, standbyLag, env }: CollectorDependencies) {
+function backupTimesOf({ map, archiveLeases, standbyLag, env }: CollectorDependencies) {
+  const { restorableTimesMs, archivers: counts } = archiveLeases;
   const { lastBackupAtMs } = map.current;
   const newestMs = Math.max(lastBackupAtMs ?? 0, ...restorableTimesMs);
   // The archive that is furthest behind is reported, so that another one does not hide it.
   const restorableToMs = restorableTimesMs.length === 0 ? undefined : Math.min(...restorableTimesMs);
   const ageOf = (timeMs = 0): number | undefined => (timeMs === 0 ? undefined : Math.max(0, env.wallMs() - timeMs));
   const ages = { lastBackupAgeMs: ageOf(newestMs), archiveAgeMs: ageOf(restorableToMs) };
-  return { lastBackupAtMs, restorableToMs, ...ages, standby: standbyLag.status };
+  const archivers = restorableToMs === undefined && counts.waiting === 0 ? undefined : counts;
+  return { lastBackupAtMs, restorableToMs, archivers, ...ages, standby: standbyLag.status };
 }
 
 interface CollectorDependencies {
   readonly exceptions: { readonly count: number };
-  readonly archiveLeases: { readonly restorableTimesMs: readonly number[] };
+  readonly archiveLeases: Pick<ArchiveLeases, "restorableTimesMs" | "archivers">;
   readonly standbyLag: { readonly status: StandbyStatus | undefined };
   readonly pacer: { readonly problems: readonly Problem[] };
   readonly backlogLimit: Pick<BacklogLimit, "isReachedBy">;

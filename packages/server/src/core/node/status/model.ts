@@ -19,6 +19,7 @@ import { type CopyStatus, type FailedCommand } from "../../replication/replica/i
 import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
+import type { ArchiverCounts } from "../archive/leases.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskHealth } from "../disk-health/index.ts";
@@ -101,7 +102,9 @@ export interface NodeObservations {
   readonly lastBackupAtMs: number | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
   readonly restorableToMs: number | undefined;
-  /** The age of the later of those two times. */
+  /** The archivers that this node has heard from lately. Undefined without a continuous backup. */
+  readonly archivers?: ArchiverCounts | undefined;
+  /** The age of the later of `lastBackupAtMs` and `restorableToMs`. */
   readonly lastBackupAgeMs: number | undefined;
   /** The age of `restorableToMs`. */
   readonly archiveAgeMs?: number | undefined;

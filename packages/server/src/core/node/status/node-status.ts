@@ -7,6 +7,7 @@ import {
   toMismatchStatus,
   usersVersion,
 } from "../../replication/cluster/index.ts";
+import type { ArchiverCounts } from "../archive/leases.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { CertificateStatus } from "./certificates.ts";
@@ -37,6 +38,8 @@ export interface NodeStatus {
   readonly lastBackupAtMs?: number;
   /** The newest restorable time of the continuous backup, or 0 if there is none yet. */
   readonly restorableToMs?: number;
+  /** The numbers of archivers that this node has heard from lately. */
+  readonly archivers?: ArchiverCounts;
   /** Only the nodes of a standby have this. */
   readonly standby?: StandbyStatus;
   /** The differences between replicas that no operator has acknowledged, if there are any. */
@@ -81,6 +84,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     dataSize: model.dataSize,
     ...(model.move !== undefined && { move: model.move }),
     ...(model.restorableToMs !== undefined && { restorableToMs: model.restorableToMs }),
+    ...(model.archivers !== undefined && { archivers: model.archivers }),
     ...(model.standby !== undefined && { standby: model.standby }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
     ...(model.respPortMode !== undefined && { respPortMode: model.respPortMode }),

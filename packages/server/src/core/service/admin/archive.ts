@@ -71,9 +71,16 @@ function closeRows({ archive }: NodeApi, args: Args): Result {
   return OK;
 }
 
+function setRole({ archive }: NodeApi, [, role, ...id]: Args): Result {
+  const name = word(role as Uint8Array);
+  if (id.length !== 1 || (name !== "waiting" && name !== "active")) return SYNTAX_ERROR;
+  archive.leases.setWaiting(nameOf(id), name === "waiting");
+  return OK;
+}
+
 function renewLease(node: NodeApi, args: Args): Result {
   const [name, restorableToMs] = [nameOf(args), numberOf(args[1])];
-  if (args.length % 2 !== 0) return SYNTAX_ERROR;
+  if (args.length % 2 !== 0) return setRole(node, args);
   if (name.length > NAME_BYTES_MAX || args.length / 2 - 1 > LEASE_GROUPS_MAX) return LEASE_TOO_LARGE;
   if (restorableToMs === undefined) return NOT_AN_INTEGER;
   const keepFrom = new Map<GroupId, Index>();

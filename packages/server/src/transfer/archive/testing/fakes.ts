@@ -63,6 +63,7 @@ export class FakeCluster extends FakeLogs {
   droppedBelow = 0;
   bytesRead = 0;
   renewals = 0;
+  readonly waiting: Set<unknown> = new Set();
   keepFrom: ReadonlyMap<GroupId, Index> = new Map();
   restorableToMs = 0;
 
@@ -100,6 +101,10 @@ export class FakeCluster extends FakeLogs {
         this.renewals += 1;
         this.keepFrom = keepFrom;
         this.restorableToMs = restorableToMs === TIME_WITHDRAWN ? 0 : Math.max(this.restorableToMs, restorableToMs);
+      },
+      setWaiting: async (isWaiting) => {
+        if (isWaiting) this.waiting.add(step);
+        else this.waiting.delete(step);
       },
       close() {},
     };

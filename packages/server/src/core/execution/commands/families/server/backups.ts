@@ -91,8 +91,10 @@ export const backupCommands: readonly CommandSpec[] = defineCommands("server", [
       {
         ...OWN,
         name: "sherd.archive|lease",
-        syntax: "SHERD.ARCHIVE LEASE name restorable-unix-time-milliseconds [shard index ...]",
-        summary: "Makes this node keep log entries for an hour, and reports the newest restorable time.",
+        syntax:
+          "SHERD.ARCHIVE LEASE name <restorable-unix-time-milliseconds [shard index ...] | WAITING id | ACTIVE id>",
+        summary:
+          "Makes this node keep log entries for an hour, and reports the newest restorable time. The other forms only say whether an archiver waits to take over.",
         arity: -4,
       },
       {
