@@ -9,8 +9,8 @@ const DATED_BACKUP_RULES = "+cluster|slots +sherd.snapshot +sherd.lastbackup +sh
 const RULES: ReadonlyMap<string, string> = new Map([
   [OPERATOR, "~* &* +@all"],
   [BACKUP_USER, `%R~* resetchannels -@all +ping +sherd.archive +acl|list ${DATED_BACKUP_RULES}`],
-  // A proxy's probes only have to log in. Its clients log in as themselves.
-  [PROXY_USER, "resetchannels -@all"],
+  // A proxy's clients log in as themselves. With a write command, but no keys, it can cancel their writes in doubt.
+  [PROXY_USER, "resetchannels -@all +pexpireat"],
 ]);
 
 /**

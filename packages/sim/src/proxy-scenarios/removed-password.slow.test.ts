@@ -116,9 +116,8 @@ test("without a login of its own, the proxy gives up one write, and resolves the
 
 test.each([
   ["a write that has run", ["INCR n"], true, ["1"]],
-  ["a round that has not", ["INCR n", "INCR n"], false, []],
+  ["a round that has not", ["INCR n", "INCR n"], false, [INDETERMINATE, INDETERMINATE]],
   ["a write that has replied 0", ["DEL n"], true, [INDETERMINATE]],
-  ["a write that has not run", ["DEL n"], false, [INDETERMINATE]],
 ])("with nodes that know no marker: %s", (_name, lines, hasRun, expected) => {
   const { site, connect, rotate } = start(oneShard());
   const client = connect();

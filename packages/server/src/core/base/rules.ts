@@ -252,6 +252,9 @@ const FIRST_LEVELS = {
   // Level 10: the RESP port as a single server
   /** The cluster map stores the parameters of CONFIG SET, and nodes run CONFIG RESETSTAT for each other. */
   sharesNodeParameters: 10,
+  // Level 10: the proxy
+  /** SHERD.CANCELSLOT takes a marker. A coordinator of 0.10.0 may run a write and its cancellation in one batch. */
+  marksCancellations: 10,
   // Level 10: peers
   /** The map has a secret, which peers prove to each other if the cluster has a password. Join tokens are not sent. */
   hasPeerSecret: 10,

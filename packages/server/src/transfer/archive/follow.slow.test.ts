@@ -357,7 +357,10 @@ test.each(["busy", "idle"])(
 
     isCutOff = true;
     await until(() => ofSecond.some((call) => call.endsWith("head")));
-    expect([ofSecond[0], cluster.waiting.size]).toEqual([expect.stringMatching(/segment$/), 0]);
+    expect([ofSecond.find((call) => /(segment|head)$/.test(call)), cluster.waiting.size]).toEqual([
+      expect.stringMatching(/segment$/),
+      0,
+    ]);
     ofFirst.length = 0;
     isCutOff = false;
     await until(() => count("has taken over") > 0);

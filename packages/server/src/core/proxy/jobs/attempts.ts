@@ -281,7 +281,7 @@ export class Attempts {
     const { upstream, shared } = this.#caller;
     const session = this.#session;
     if (upstream.notRun === undefined || !this.isInDoubt || session === undefined) return;
-    const inquiry = new Inquiry(newToken(shared.env), upstream.state?.resp ?? 2, elements === undefined);
+    const inquiry = new Inquiry(newToken(shared.env), upstream.state?.resp ?? 2);
     this.#inquiry = { inquiry, elements, sinceMs: shared.env.monotonicMs() };
     this.#session = undefined;
     this.#cancel(session, inquiry);

@@ -11,15 +11,13 @@ export class Inquiry {
   outcome: Frame | "cancelled" | undefined;
   readonly #marker: string;
   readonly #resp: 2 | 3;
-  readonly #mayReplyZero: boolean;
-  /** A node of 0.10.0 has refused the marker. A cancellation without one stores 0, so all later ones go without it too. */
+  /** A node below format level 10 has refused the marker. A cancellation without one stores 0, so all later ones go without it too. */
   #isUnmarked = false;
 
   /** `marker` must be random. `resp` is the protocol of the write's client. */
-  constructor(marker: string, resp: 2 | 3, mayReplyZero: boolean) {
+  constructor(marker: string, resp: 2 | 3) {
     this.#marker = marker;
     this.#resp = resp;
-    this.#mayReplyZero = mayReplyZero;
   }
 
   /** Returns what to send instead of the plain SHERD.CANCELSLOT with these words. */
@@ -35,8 +33,7 @@ export class Inquiry {
       return false;
     }
     if (errorKindOf(reply) === "NOGROUP" && lineOf(reply).includes(this.#marker)) this.outcome = "cancelled";
-    else if (this.#isUnmarked && startsWith(reply, ":0\r")) this.outcome = this.#mayReplyZero ? undefined : "cancelled";
-    else this.outcome = reply;
+    else if (!(this.#isUnmarked && startsWith(reply, ":0\r"))) this.outcome = reply;
     return true;
   }
 }

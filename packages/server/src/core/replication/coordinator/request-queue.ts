@@ -1,7 +1,13 @@
 import { COORDINATED_MS_MAX, coverageProbe, MIB, utf8 } from "../../base/index.ts";
 import { errorReply, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import type { BatchRequest } from "../../execution/cross-shard/index.ts";
-import { type Decisions, REFUSE, type SessionHeader, type WriterId } from "../../execution/state-machine/index.ts";
+import {
+  type Decisions,
+  RANDOM_BASE_MIN,
+  REFUSE,
+  type SessionHeader,
+  type WriterId,
+} from "../../execution/state-machine/index.ts";
 import type { OverdueCheck, PendingRequest, Request } from "../replica/index.ts";
 
 /** The maximum number and total size of the queued requests. Further requests wait in the router. */
@@ -66,6 +72,13 @@ export class QueuedRequest implements BatchRequest, PendingRequest {
 }
 
 /**
+ * Is equal for all requests that may have the same number in one session. A random number suffices, and must, because
+ * the `Slot` of a write's cancellation lacks the write's database and its flag for several slots.
+ */
+const writeIdOf = (slot: Request["slot"], { sequence }: SessionHeader): string =>
+  sequence > RANDOM_BASE_MIN ? `${sequence}` : `${slot} ${sequence}`;
+
+/**
  * The coordinator's requests, in the order of their arrival. A request stays in the queue while its batch runs, and is
  * removed when the batch's commit record is proposed.
  */
@@ -125,7 +138,7 @@ export class RequestQueue {
     for (const queued of this.#requests) {
       if (selected.length >= countMax) break;
       const { nodeSessionHeader, clientSessionHeader, slot } = queued;
-      const clientSequence = clientSessionHeader && `${slot} ${clientSessionHeader.sequence}`;
+      const clientSequence = clientSessionHeader && writeIdOf(slot, clientSessionHeader);
       const original = clientSequence === undefined ? undefined : clientSequences.get(clientSequence);
       // A duplicate gets the original's reply. Ending the batch here would slow the queue, and so cause more duplicates.
       if (original !== undefined && original.duplicateKey === queued.duplicateKey) continue;

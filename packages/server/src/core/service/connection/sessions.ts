@@ -156,7 +156,8 @@ export class SessionCommands {
    * that has the same number.
    */
   #cancellation(sent: ShardCommand, slot: Slot, group: GroupId): InFlightRequest | Reply {
-    if (sent.args.length < 3 || sent.args.length > 4) return wrongArity(sent.spec.name);
+    const argsMax = this.#shared.node.requestLimits.rules.marksCancellations ? 4 : 3;
+    if (sent.args.length < 3 || sent.args.length > argsMax) return wrongArity(sent.spec.name);
     const [session, sequence] = sent.args.slice(1, 3).map(numberOf);
     if (session === undefined || sequence === undefined) return INVALID_NUMBER;
     const command = writeWithoutEffect(slot, sent.args[3]);

@@ -207,7 +207,7 @@ export const proxyCommands: Readonly<
     name: "sherd.cancelslot",
     syntax: "SHERD.CANCELSLOT slot session number [marker]",
     summary:
-      "Uses up the number with a write that changes nothing, for any user who may run some write command. It returns 0, or the stored reply of the write that had the number. With a marker of 8 to 64 digits and lowercase letters, it returns an error that quotes the marker instead of 0.",
+      "Uses up the number with a write that changes nothing, for any user who may run some write command. It returns 0, or the stored reply of the write that had the number. From format level 10 on, with a marker of 8 to 64 digits and lowercase letters, it returns an error that quotes the marker instead of 0.",
     arity: -4,
   }),
   await: defineCommand("connection", {
