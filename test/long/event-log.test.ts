@@ -1,5 +1,5 @@
 /** The event log records commands once, by every route and on every node. */
-import { globSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { register } from "../../packages/server/src/cli/events.ts";
@@ -90,9 +90,11 @@ test("commands are recorded once by every route and node, and survive a restart 
   expect(await ask(admin, "SHERD.EVENTS", "COUNT", "x")).toContain("COUNT must be");
   expect(await ask(admin, "SHERD.EVENTS", "KIND", "x")).toContain("KIND must be");
 
+  const copies = join(cluster.dataOf("node-1"), "logs/events/copies");
   const copiedFlushes = (): string =>
-    globSync(join(cluster.dataOf("node-1"), "logs/events/copies/*.flushdb.json"))
-      .map((path) => readFileSync(path, "utf8"))
+    readdirSync(copies)
+      .filter((name) => name.endsWith(".flushdb.json"))
+      .map((name) => readFileSync(join(copies, name), "utf8"))
       .join();
   await expect.poll(() => copiedFlushes().match(/FLUSHDB SYNC/g), { timeout: 30_000 }).toHaveLength(2);
   await cluster.terminate("node-3");
