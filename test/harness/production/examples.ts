@@ -22,6 +22,8 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   "backup.md: After the loss of all nodes": "It replaces the cluster, in a test of its own.",
   "install.md": "It needs the repository and a registry. The suites `install` and `git` test the package.",
   "leaked-secret.md": "It replaces all secrets. test/e2e/leaked-secret-guide.slow.test.ts runs it.",
+  "lost-host.md": "It changes the hosts. test/e2e/lost-host-guide.slow.test.ts runs it.",
+  "lost-setup.md": "It replaces the setup. test/e2e/lost-host-guide.slow.test.ts runs it.",
   "quick-start.md": "It starts its own cluster. The suite `readme` runs it.",
   "sizing.md: Using all cores": "It plans another cluster, with four nodes on each host.",
   "standby.md": "It needs a second site. The suite `standby-guide` runs it.",
@@ -79,9 +81,9 @@ export const SPECIAL: Readonly<Record<string, Example>> = {
   async "backup.md: Restore"(operator, [block]) {
     // The archive must not get the flushes in between, or its newest state would be empty.
     await operator.archived();
-    await operator.lab.output("a", "sudo systemctl stop sherd-archive");
+    for (const host of ["a", "b"] as const) await operator.lab.output(host, "sudo systemctl stop sherd-archive");
     await typeAlternatives(operator, block, "drill:done");
-    await operator.lab.output("a", "sudo systemctl start sherd-archive");
+    for (const host of ["a", "b"] as const) await operator.lab.output(host, "sudo systemctl start sherd-archive");
   },
   async "connecting.md: Sentinel"(operator, [block]) {
     expect(await runProgram(operator, `${block}\nconsole.log(await redis.set("sentinel", 1));`)).toBe("OK\n");

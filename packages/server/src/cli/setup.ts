@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { registerAddOperator } from "./setup/add-operator.ts";
+import { registerAdopt } from "./setup/adopt.ts";
 import { registerHosts } from "./setup/hosts.ts";
 import { registerRotate } from "./setup/rotate.ts";
 
@@ -10,4 +11,5 @@ export function register(program: Command): void {
   registerRotate(setup);
   registerAddOperator(setup);
   registerHosts(setup);
+  registerAdopt(setup);
 }

@@ -3,7 +3,7 @@
  *
  * | round | trusted | signs |
  * |---|---|---|
- * | 1 | the old and the new CA | the old CA, if its key is known |
+ * | 1 | the old and the new CA | the old CA, or the new one if the old key is lost |
  * | 2 | both | the new CA, and every key is replaced |
  * | 3 | the new CA | the new CA |
  */
@@ -11,7 +11,8 @@ import { createHash, X509Certificate } from "node:crypto";
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "../daemon/durable-file.ts";
-import { newAuthority, newKey } from "./certificates.ts";
+import { Authority, newAuthority, newKey } from "./certificates.ts";
+import { isKeyKept, releaseKey } from "./kept-keys.ts";
 import { BACKUP_USER, invalid, OPERATOR, PROXY_USER } from "./names.ts";
 import { authorityOf, operatorPath, type Setup } from "./operator-record.ts";
 import { keepOrCreate, readSetupFile, replaceFile } from "./private-files.ts";
@@ -68,12 +69,24 @@ export function deriveAuthority(setup: Setup): void {
   retireKeys(setup);
 }
 
+/** Returns the CA that signs. What an adopted setup issues in round 1 works once the nodes have that round. */
+export function signerOf(setup: Setup): Authority {
+  if (caRoundOf(setup) !== 1 || existsSync(operatorPath(setup, "ca.key"))) return authorityOf(setup);
+  const [key, certificate] = [operatorPath(setup, FOLDER, "new.key"), operatorPath(setup, FOLDER, "new.pem")];
+  return new Authority(
+    { path: key, text: readSetupFile(key) },
+    { path: certificate, text: readSetupFile(certificate) },
+  );
+}
+
 /** Replaces each key that has a certificate of the old CA, and removes that certificate. Former hosts have one too. */
 function retireKeys(setup: Setup): void {
   const authority = authorityOf(setup);
   for (const folder of readdirSync(setup.directory)) {
     for (const name of ["node", BACKUP_USER, PROXY_USER, OPERATOR]) {
-      const path = join(setup.directory, folder, `${name}.pem`);
+      const stem = join(setup.directory, folder, name);
+      if (isKeyKept(stem)) releaseKey(stem);
+      const path = `${stem}.pem`;
       if (!existsSync(path) || authority.hasIssued({ path, text: readSetupFile(path) })) continue;
       replaceFile(join(setup.directory, folder, `${name}.key`), newKey());
       rmSync(path);

@@ -13,6 +13,7 @@ import { deployFile, INSTALLED, unitValue } from "./deploy-files.ts";
 import { envFile } from "./env-file.ts";
 import { LAST_CLUSTER_FILE } from "./founders.ts";
 import { archiversOf, hostsOf } from "./host-roles.ts";
+import { isKeyKept } from "./kept-keys.ts";
 import { BACKUP_USER, OPERATOR, PROXY_USER } from "./names.ts";
 import { operatorEnv, personalEnv, urlOf } from "./operator-env.ts";
 import { operatorPath, passwordOf, type Setup } from "./operator-record.ts";
@@ -45,7 +46,7 @@ export async function writeFolders(setup: Setup, issuing: Issuing): Promise<void
 
 async function writeKeyPair(stem: string, subject: Subject, { authority, nowMs, renews }: Issuing): Promise<void> {
   const [path, certificate] = [`${stem}.key`, `${stem}.pem`];
-  if (!renews && existsSync(path) && existsSync(certificate)) return;
+  if (isKeyKept(stem) || (!renews && existsSync(path) && existsSync(certificate))) return;
   replaceFile(certificate, await authority.issue(subject, { path, text: keepOrCreate(path, newKey) }, nowMs));
 }
 

@@ -5,6 +5,7 @@ import { type ClusterFileNode, checkClusterFile } from "../planning/cluster-file
 import { type NamedHost, portsOf, takePorts } from "../planning/host-layout.ts";
 import { hostsOf } from "./host-roles.ts";
 import { checkHosts } from "./hosts.ts";
+import { releaseKey } from "./kept-keys.ts";
 import { BACKUP_USER, invalid } from "./names.ts";
 import { recordCluster, recordHosts, type Setup } from "./operator-record.ts";
 
@@ -61,7 +62,9 @@ export function withHostAt(setup: Setup, { name, host }: NamedHost): Setup {
 
 /** The successor gets new keys when the folders are derived, and keeps the settings that were edited in the folder. */
 export function recordReplacement(setup: Setup, name: string): void {
-  for (const file of ["node.pem", "node.key", `${BACKUP_USER}.pem`, `${BACKUP_USER}.key`])
-    rmSync(join(setup.directory, name, file), { force: true });
+  for (const stem of [join(setup.directory, name, "node"), join(setup.directory, name, BACKUP_USER)]) {
+    for (const ending of ["pem", "key"]) rmSync(`${stem}.${ending}`, { force: true });
+    releaseKey(stem);
+  }
   recordCluster(setup);
 }

@@ -9,6 +9,7 @@
  *
  * It connects to nothing, and changes no host. The script `deploy/init/install` installs a folder.
  */
+export { adoptedRules, endAdoption, type Findings, interruptedAdoption, recordAdoption } from "./adoption.ts";
 export { isBucket, parseBackupLocation } from "./backup-location.ts";
 export {
   beginCaRotation,
@@ -23,6 +24,7 @@ export { shellWord } from "./env-file.ts";
 export { recordRemoval, recordReplacement, withHostAt, withoutHost } from "./host-changes.ts";
 export { archiversOf, hostsOf } from "./host-roles.ts";
 export { parseHosts } from "./hosts.ts";
+export { type InstalledHost, readInstalledHost } from "./installed-host.ts";
 export { CA, OPERATOR, PROXY_USER } from "./names.ts";
 export {
   addClient,

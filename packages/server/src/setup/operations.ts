@@ -9,7 +9,7 @@ import { layOutNodes, type NamedHost, withAssignment } from "../planning/host-la
 import { defaultShards } from "../planning/preset.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
 import type { BackupLocation } from "./backup-location.ts";
-import { caRoundOf, deriveAuthority } from "./ca-rotation.ts";
+import { caRoundOf, deriveAuthority, signerOf } from "./ca-rotation.ts";
 import { CERTIFICATE_MS } from "./certificates.ts";
 import { databaseForNewClient, databaseOfClient, unrestrictedClients } from "./client-databases.ts";
 import { writeFolders } from "./folders.ts";
@@ -66,7 +66,7 @@ export async function derive(setup: Setup, { nowMs, warn }: Context, renews: boo
       "The CA was near its end, and has been renewed. Install every folder again, and give browsers the new ca.pem.",
     );
   }
-  await writeFolders(setup, { authority: authorityOf(setup), nowMs, renews });
+  await writeFolders(setup, { authority: signerOf(setup), nowMs, renews });
   for (const warning of stalePasswords(setup)) warn(warning);
   return { setup, expiresAtMs: nowMs + CERTIFICATE_MS };
 }
@@ -157,7 +157,7 @@ export function addHost(context: Context, added: NamedHost): Promise<Outcome> {
     if (!isFormer) checkNewName(added.name, takenNames(before), "--add-host");
     checkHosts([...existing, added], "--add-host");
     // A host must not be recorded unless its certificate can be issued.
-    authorityOf(before);
+    signerOf(before);
     const line = { ...(layOutNodes(existing, [added], {}).at(-1) as ClusterFileNode), joined: true } as const;
     const nodes = withoutClashes([...before.cluster.nodes, line], before.retired);
     const setup = { ...before, cluster: checkClusterFile({ ...before.cluster, nodes }, "The cluster") };
@@ -186,7 +186,7 @@ export function addClient(context: Context, name: string, sharedWith?: string): 
     checkNewName(name, [...RESERVED_USERS, ...takenNames(before)], "--add-client");
     if (before.clients.length >= CLIENTS_MAX)
       throw invalid(`--add-client: a setup has at most ${CLIENTS_MAX} clients.`);
-    authorityOf(before);
+    signerOf(before);
     const database = databaseForNewClient(before, sharedWith);
     const warning = sharedWith === undefined ? unrestrictedClients(before, database) : undefined;
     if (warning !== undefined) context.warn(warning);

@@ -21,18 +21,25 @@ const DIRECTORY_DEFAULT = "setup";
 export const addSetupOptions = (command: Command): Command =>
   addJsonOption(command).option("--directory <path>", "the directory that `sherd init` has written", DIRECTORY_DEFAULT);
 
-/** A setup, and its running cluster, to which `client` logs in with the folder's own credentials. */
-export interface OpenSetup {
+/** The directory of a setup, which need not exist. */
+export interface SetupPlace {
   readonly folders: typeof import("../../setup/index.ts");
   readonly context: Context;
-  /** The setup before the change. */
-  readonly setup: Setup;
-  readonly client: AdminClient;
-  readonly status: ClusterStatus;
   /** Returns a path below the setup's directory, quoted for a shell. */
   path(...names: string[]): string;
   /** Returns the command line `sherd setup WORDS` for this directory. */
   command(...words: string[]): string;
+}
+
+export interface Connected {
+  readonly client: AdminClient;
+  readonly status: ClusterStatus;
+}
+
+/** A setup, and its running cluster, to which `client` logs in with the folder's own credentials. */
+export interface OpenSetup extends SetupPlace, Connected {
+  /** The setup before the change. */
+  readonly setup: Setup;
 }
 
 /** Each part must be safe to repeat, so that repeating an interrupted command completes it. */
@@ -66,19 +73,26 @@ export function runSetupStep(
   });
 }
 
-/** Connects to the cluster of a setup, and does not check whether this copy of the setup is the current one. */
-async function openSetup({ directory }: SetupOptions): Promise<OpenSetup> {
+export async function setupPlace({ directory }: SetupOptions): Promise<SetupPlace> {
   // The help and the shell's completion load every command, and should not load the X.509 library.
   const folders = await import("../../setup/index.ts");
   const warn = (warning: string): void => void process.stderr.write(`warning: ${warning}\n`);
   const context = { directory: resolve(userPath(directory)), nowMs: Date.now(), warn };
+  const shown = /^[~-]/.test(directory) ? context.directory : directory;
+  const path = (...names: string[]): string => folders.shellWord(join(shown, ...names));
+  const where = directory === DIRECTORY_DEFAULT ? [] : ["--directory", path()];
+  const command = (...words: string[]): string => ["sherd setup", ...words, ...where].join(" ");
+  return { folders, context, path, command };
+}
+
+/** Connects to the cluster of a setup, and does not check whether this copy of the setup is the current one. */
+async function openSetup(options: SetupOptions): Promise<OpenSetup> {
+  const place = await setupPlace(options);
+  const { folders, context, path } = place;
   const setup = folders.readRecord(context.directory);
   // An interrupted round may have left the operator's own certificate, or the folders to be installed, incomplete.
   if (folders.caRoundOf(setup) !== undefined)
     await folders.writing(context.directory, () => folders.derive(setup, { ...context, warn() {} }, false));
-  const shown = /^[~-]/.test(directory) ? context.directory : directory;
-  const path = (...names: string[]): string => folders.shellWord(join(shown, ...names));
-  const where = directory === DIRECTORY_DEFAULT ? [] : ["--directory", path()];
   const file = (name: string): string => folders.operatorPath(setup, name);
   const certificate = existsSync(file("operator.pem")) ? { cert: file("operator.pem"), key: file("operator.key") } : {};
   const login = { user: folders.OPERATOR, password: folders.passwordOf(setup, folders.OPERATOR) };
@@ -88,8 +102,7 @@ async function openSetup({ directory }: SetupOptions): Promise<OpenSetup> {
     const advice = `The credentials are those in ${path("operator")}. If another copy of the setup has rotated them, use that copy.`;
     throw new SherdError(cause.code, cause.detail, { cause, advice });
   });
-  const command = (...words: string[]): string => ["sherd setup", ...words, ...where].join(" ");
-  return { folders, context, setup, client, status, path, command };
+  return { ...place, setup, client, status };
 }
 
 const staleCopy = ({ path }: OpenSetup): Refusal =>
@@ -97,7 +110,7 @@ const staleCopy = ({ path }: OpenSetup): Refusal =>
     `Nothing was changed: ${path()} is out of date, because another copy of it has changed the cluster since. Use that copy.`,
   );
 
-function askCluster({ client, status }: OpenSetup, command: readonly string[]): ReturnType<AdminClient["call"]> {
+function askCluster({ client, status }: Connected, command: readonly string[]): ReturnType<AdminClient["call"]> {
   const node = nodeForMapChanges(status);
   if (node === undefined) throw new Refusal("No node answers this host. Check the cluster with `sherd status`.");
   return client.call(node, command);
@@ -107,7 +120,7 @@ const failure = (refusal: string): Refusal =>
   new Refusal(`The cluster has answered: ${refusal}\nCheck it with \`sherd status\`, and then repeat this command.`);
 
 /** Sends a command to one node, and throws a Refusal if the reply is an error. */
-export async function callCluster(open: OpenSetup, command: readonly string[]): Promise<unknown> {
+export async function callCluster(open: Connected, command: readonly string[]): Promise<unknown> {
   const answer = await askCluster(open, command);
   if ("refusal" in answer) throw failure(answer.refusal);
   return answer.reply;
@@ -122,7 +135,7 @@ const clusterStamps = async (open: OpenSetup): Promise<string[]> =>
   (await clusterPasswords(open)).get(STAMP_USER) ?? [];
 
 /** Replaces the stamps that were read. Removing a hash fails if it is gone, so of two copies at most one succeeds. */
-async function stampCluster(open: OpenSetup, read: readonly string[]): Promise<void> {
+export async function stampCluster(open: OpenSetup, read: readonly string[]): Promise<void> {
   const { stamp, withdraw } = open.folders.addStamp(open.setup, open.context.nowMs);
   const answer = await askCluster(open, [
     "ACL",
