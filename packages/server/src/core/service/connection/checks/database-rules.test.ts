@@ -148,7 +148,7 @@ test("a generated password identifies its user, but only if the default user is 
   const logIn = (line: string) => {
     const client = another();
     const reply = ask(client, line);
-    return `${reply}`.startsWith("-WRONGPASS") ? "refused" : ask(client, "ACL WHOAMI");
+    return typeof reply === "string" && reply.startsWith("-WRONGPASS") ? "refused" : ask(client, "ACL WHOAMI");
   };
   ask(admin, "ACL SETUSER root on >weak +@all");
   ask(admin, "AUTH root weak");
