@@ -21,7 +21,11 @@ async function created(location = "s3://backups/sherd") {
   const read = (name: string): string => readFileSync(path(name), "utf8");
   const edit = (name: string, from: RegExp, to: string): void =>
     writeFileSync(path(name), read(name).replace(from, to));
-  const archivers = (): string => [..."abcde"].filter((name) => existsSync(path(`${name}/backup.env`))).join("");
+  const archivers = (): string =>
+    "abcde"
+      .split("")
+      .filter((name) => existsSync(path(`${name}/backup.env`)))
+      .join("");
   const remove = async (name: string): Promise<void> => {
     recordRemoval(withoutHost(readRecord(directory), name));
     await derive(readRecord(directory), context, false);
@@ -64,7 +68,7 @@ test.for([
   expect([archivers(), existsSync(path(name))]).toEqual([after, false]);
   for (const host of after)
     expect(read(`${host}/backup.env`) + read(`${host}/install`)).toMatch(/=edited[^]*^archiver=yes/m);
-  for (const file of ["operator/env", "app/proxy.env", ...[...after].map((host) => `${host}/backup.env`)])
+  for (const file of ["operator/env", "app/proxy.env", ...after.split("").map((host) => `${host}/backup.env`)])
     expect(read(file)).not.toContain(address);
   expect(clusterIdOf(readClusterFile(path("c/cluster.json")))).toBe(id);
 });

@@ -4,6 +4,7 @@ import { SherdError } from "../../core/base/index.ts";
 import type { Setup } from "../../setup/index.ts";
 import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
 import { Refusal } from "../admin/outcome.ts";
+import { pollUntil } from "../admin/poll.ts";
 import { changeMembership } from "../cluster/members.ts";
 import { addSetupOptions, type Change, type OpenSetup, runSetupStep, type SetupOptions } from "./step.ts";
 
@@ -21,16 +22,22 @@ export function registerHosts(setup: Command): void {
 const refusal = (why: string): Refusal => new Refusal(`Nothing was changed: ${why}`);
 const namesOf = (nodes: readonly { readonly name: string }[]): string => nodes.map(({ name }) => name).join(", ");
 
+/** A group that has a quorum elects a leader within this time. */
+const ELECTION_MS_MAX = 5_000;
+const hasLeaders = (status: ClusterStatus): boolean => allGroupsOf(status).every(({ leader }) => leader !== undefined);
+
 /** The data of a group without a leader may exist only on the host that is to be given up. */
-function checkQuorums(status: ClusterStatus): void {
-  if (allGroupsOf(status).every(({ leader }) => leader !== undefined)) return;
+async function checkQuorums({ status, client }: OpenSetup): Promise<void> {
+  if (hasLeaders(status)) return;
+  if (hasLeaders(await pollUntil({ timeoutMs: ELECTION_MS_MAX }, () => client.status(), hasLeaders))) return;
   throw refusal(
     "a shard or the cluster map has no leader. Start the hosts that still have their data, and repeat this command. If a quorum is lost for good, first follow docs/guide/runbook.md, Recovering from a lost quorum.",
   );
 }
 
-function checkRemovable({ status, command, path }: OpenSetup, node: NodeSummary): void {
-  checkQuorums(status);
+async function checkRemovable(open: OpenSetup, node: NodeSummary): Promise<void> {
+  const { status, command, path } = open;
+  await checkQuorums(open);
   const others = status.nodes.filter((other) => other !== node && other.leaving === undefined);
   const { replicas } = status.replication;
   if (others.length < replicas) {
@@ -46,12 +53,12 @@ function checkRemovable({ status, command, path }: OpenSetup, node: NodeSummary)
     );
 }
 
-function removal(open: OpenSetup, name: string): Change {
+async function removal(open: OpenSetup, name: string): Promise<Change> {
   const { folders, status, setup: before } = open;
   const after = folders.withoutHost(before, name);
   const node = status.nodes.find((one) => one.name === name);
   const mustRemove = node !== undefined && node.leaving !== "removing";
-  if (mustRemove) checkRemovable(open, node);
+  if (mustRemove) await checkRemovable(open, node);
   return {
     // The folder must not retire a host that the cluster refuses to remove, and has no new secret to keep.
     record: () => {},
@@ -70,7 +77,7 @@ function removal(open: OpenSetup, name: string): Change {
   };
 }
 
-function replacement(open: OpenSetup, text: string): Change {
+async function replacement(open: OpenSetup, text: string): Promise<Change> {
   const { folders, status, command, path } = open;
   const [wanted, ...more] = folders.parseHosts(text, "replace-host");
   if (wanted === undefined || more.length > 0 || !text.includes("="))
@@ -86,7 +93,7 @@ function replacement(open: OpenSetup, text: string): Change {
     throw refusal(
       `${name} is running, or was a few seconds ago. To move a running host, add the new one first. ${otherwise}`,
     );
-  if (!isDone) checkQuorums(status);
+  if (!isDone) await checkQuorums(open);
   return {
     record: () => {},
     async apply() {
