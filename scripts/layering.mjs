@@ -69,6 +69,7 @@ const mayImport = {
     "comparison",
   ],
   node: [
+    "acl",
     "archive",
     "indexing",
     "comparison",
@@ -93,7 +94,7 @@ const mayImport = {
   resp: ["commands"],
   statistics: ["commands"],
   "event-log": ["env", "commands", "acl", "node"],
-  pubsub: ["admission", "commands", "node", "resp"],
+  pubsub: ["admission", "commands", "acl", "node", "resp"],
   tracking: ["admission", "commands", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
   "dispatch/scripts": ["commands"],

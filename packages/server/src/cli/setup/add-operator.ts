@@ -1,24 +1,9 @@
-import type { Command } from "commander";
+import * as folders from "../../setup/index.ts";
 import { Refusal } from "../admin/outcome.ts";
-import {
-  addSetupOptions,
-  type Change,
-  callCluster,
-  clusterPasswords,
-  type OpenSetup,
-  runSetupStep,
-  type SetupOptions,
-} from "./step.ts";
+import { type Change, callCluster, clusterPasswords, type OpenSetup } from "./step.ts";
 
-export function registerAddOperator(setup: Command): void {
-  addSetupOptions(setup.command("add-operator"))
-    .description("create a user with all permissions for one person, and a folder with that person's credentials")
-    .argument("<name>", "the name of the user, which the event log shows")
-    .action((name: string, options: SetupOptions) => runSetupStep(options, (open) => addOperator(open, name)));
-}
-
-async function addOperator(open: OpenSetup, name: string): Promise<Change> {
-  const { folders, setup, path, command } = open;
+export async function addOperator(open: OpenSetup, name: string): Promise<Change> {
+  const { setup, path, command } = open;
   folders.checkOperator(setup, name);
   const exists = (await clusterPasswords(open)).has(name);
   if (exists && !folders.operatorsOf(setup).includes(name))

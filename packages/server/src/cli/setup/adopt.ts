@@ -1,37 +1,22 @@
 /** `sherd setup adopt`. It has no setup to open, so it logs in as the user of `sherd acl rescue`. */
+
 import { join, resolve } from "node:path";
-import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { socketText } from "../../daemon/ports.ts";
 import { STAMP_USER } from "../../daemon/stamp-user.ts";
 import type { ClusterFileNode } from "../../planning/cluster-file.ts";
 import { userPath } from "../../platform/user-path.ts";
 import type { Findings, InstalledHost, Setup } from "../../setup/index.ts";
+import * as folders from "../../setup/index.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import { adminClient } from "../admin/client.ts";
-import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
-import {
-  addSetupOptions,
-  type Connected,
-  callCluster,
-  type SetupOptions,
-  type SetupPlace,
-  setupPlace,
-  stampCluster,
-} from "./step.ts";
+import { type Outcome, Refusal } from "../admin/outcome.ts";
+import type { SetupOptions } from "./options.ts";
+import { type Connected, callCluster, type SetupPlace, setupPlace, stampCluster } from "./step.ts";
 
-interface AdoptOptions extends SetupOptions {
+export interface AdoptOptions extends SetupOptions {
   readonly backup?: string;
   readonly clients?: string;
-}
-
-export function registerAdopt(setup: Command): void {
-  addSetupOptions(setup.command("adopt"))
-    .description("rebuild a lost setup from the files of one host, and begin to replace its CA and its passwords")
-    .argument("<copy>", "a copy of the host's /etc/sherd, with the output of `sherd acl rescue --json` as rescue.json")
-    .option("--clients <names>", "the clients, such as app,billing (default: the users with +@all and -@admin)")
-    .option("--backup <location>", "only if no host with an archiver is left: as for `sherd init`")
-    .action((copy: string, options: AdoptOptions) => runAdminCommand(options, () => adopt(copy, options)));
 }
 
 async function connect({ directory, cluster, login }: InstalledHost): Promise<Connected> {
@@ -67,11 +52,7 @@ const membersOf = ({ nodes }: ClusterStatus): ClusterFileNode[] =>
       machine: isMachineAssumed ? undefined : machine,
     }));
 
-function backupOf(
-  { folders, context }: SetupPlace,
-  host: InstalledHost,
-  given: string | undefined,
-): Findings["backup"] {
+function backupOf({ context }: SetupPlace, host: InstalledHost, given: string | undefined): Findings["backup"] {
   if (given === undefined && host.backup !== undefined) return host.backup;
   if (given !== undefined && host.backup === undefined)
     return folders.parseBackupLocation(given, process.env, context.warn);
@@ -82,9 +63,9 @@ function backupOf(
   throw new SherdError("SHERD_CONFIG_INVALID", detail);
 }
 
-async function adopt(copy: string, options: AdoptOptions): Promise<Outcome> {
-  const place = await setupPlace(options);
-  const { folders, context, path } = place;
+export async function adopt(copy: string, options: AdoptOptions): Promise<Outcome> {
+  const place = setupPlace(options);
+  const { context, path } = place;
   const host = folders.readInstalledHost(resolve(userPath(copy)));
   const lostStamps = folders.interruptedAdoption(context.directory, host);
   const backup = backupOf(place, host, options.backup);
@@ -114,7 +95,7 @@ async function adopt(copy: string, options: AdoptOptions): Promise<Outcome> {
   });
 }
 
-function report({ folders, path, command }: SetupPlace, setup: Setup, existing: readonly string[]): Outcome {
+function report({ path, command }: SetupPlace, setup: Setup, existing: readonly string[]): Outcome {
   const users = folders.usersOf(setup);
   const otherUsers = existing.filter((name) => !users.includes(name));
   const hosts = folders.hostsOf(setup).map(({ name }) => name);

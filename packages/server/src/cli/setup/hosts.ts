@@ -1,23 +1,13 @@
 /** `sherd setup remove-host` and `replace-host`. */
-import type { Command } from "commander";
+
 import { SherdError } from "../../core/base/index.ts";
 import type { Setup } from "../../setup/index.ts";
+import * as folders from "../../setup/index.ts";
 import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
 import { Refusal } from "../admin/outcome.ts";
 import { pollUntil } from "../admin/poll.ts";
 import { changeMembership } from "../cluster/members.ts";
-import { addSetupOptions, type Change, type OpenSetup, runSetupStep, type SetupOptions } from "./step.ts";
-
-export function registerHosts(setup: Command): void {
-  addSetupOptions(setup.command("replace-host"))
-    .description("let a new host take the place of one that is gone for good")
-    .argument("<name=host>", "the name of the lost host, and the address of the new one, which may be the same")
-    .action((text: string, options: SetupOptions) => runSetupStep(options, (open) => replacement(open, text)));
-  addSetupOptions(setup.command("remove-host"))
-    .description("move a host's replicas and archiver to the other hosts, and retire it")
-    .argument("<name>", "the name of the host, which may be running or gone")
-    .action((name: string, options: SetupOptions) => runSetupStep(options, (open) => removal(open, name)));
-}
+import type { Change, OpenSetup } from "./step.ts";
 
 const refusal = (why: string): Refusal => new Refusal(`Nothing was changed: ${why}`);
 const namesOf = (nodes: readonly { readonly name: string }[]): string => nodes.map(({ name }) => name).join(", ");
@@ -53,8 +43,8 @@ async function checkRemovable(open: OpenSetup, node: NodeSummary): Promise<void>
     );
 }
 
-async function removal(open: OpenSetup, name: string): Promise<Change> {
-  const { folders, status, setup: before } = open;
+export async function removal(open: OpenSetup, name: string): Promise<Change> {
+  const { status, setup: before } = open;
   const after = folders.withoutHost(before, name);
   const node = status.nodes.find((one) => one.name === name);
   const mustRemove = node !== undefined && node.leaving !== "removing";
@@ -72,13 +62,13 @@ async function removal(open: OpenSetup, name: string): Promise<Change> {
         lines.push(
           `Leave ${name} running until \`sherd wait --ready\` has returned. Then shut it down, and erase its disk.`,
         );
-      return { ...fieldsOf(open, setup, name), lines };
+      return { ...fieldsOf(setup, name), lines };
     },
   };
 }
 
-async function replacement(open: OpenSetup, text: string): Promise<Change> {
-  const { folders, status, command, path } = open;
+export async function replacement(open: OpenSetup, text: string): Promise<Change> {
+  const { status, command, path } = open;
   const [wanted, ...more] = folders.parseHosts(text, "replace-host");
   if (wanted === undefined || more.length > 0 || !text.includes("="))
     throw new SherdError("SHERD_CONFIG_INVALID", "replace-host takes one NAME=HOST, such as a=10.0.0.4.");
@@ -105,18 +95,18 @@ async function replacement(open: OpenSetup, text: string): Promise<Change> {
       const first = isDone
         ? `${name} already runs on ${host}.`
         : `${name} can now rejoin from ${host}, with an empty disk.`;
-      return { ...fieldsOf(open, setup, name), lines: [first, ...nextSteps(open, setup, name)] };
+      return { ...fieldsOf(setup, name), lines: [first, ...nextSteps(open, setup, name)] };
     },
   };
 }
 
-function fieldsOf({ folders }: OpenSetup, setup: Setup, host: string): { ok: true; [field: string]: unknown } {
+function fieldsOf(setup: Setup, host: string): { ok: true; [field: string]: unknown } {
   const hosts = folders.hostsOf(setup).map(({ name }) => name);
   return { ok: true, host, hosts, retired: setup.retired, archivers: folders.archiversOf(setup) };
 }
 
 /** A successor comes first, so that the cluster has all its replicas before any service restarts. */
-function nextSteps({ folders, path, setup: before }: OpenSetup, setup: Setup, successor?: string): string[] {
+function nextSteps({ path, setup: before }: OpenSetup, setup: Setup, successor?: string): string[] {
   const hosts = folders
     .hostsOf(setup)
     .toSorted((one, other) => Number(other.name === successor) - Number(one.name === successor));

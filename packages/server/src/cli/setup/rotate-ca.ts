@@ -1,4 +1,5 @@
 import type { CaRound } from "../../setup/index.ts";
+import * as folders from "../../setup/index.ts";
 import type { NodeSummary } from "../../status/status-summary.ts";
 import { type Outcome, Refusal } from "../admin/outcome.ts";
 import { pollUntil } from "../admin/poll.ts";
@@ -18,7 +19,7 @@ const EFFECTS: Readonly<Record<CaRound, string>> = {
 
 /** Takes the next step only if the nodes show that the current round is installed everywhere. */
 export async function rotateCa(open: OpenSetup, options: CaOptions): Promise<Change> {
-  const { folders, setup, context, command } = open;
+  const { setup, context, command } = open;
   const round = folders.caRoundOf(setup);
   if (options.finish === true && round !== 3) {
     const state = round === undefined ? "no rotation of the CA is under way" : `this is only round ${round} of 3`;
@@ -54,7 +55,7 @@ const roundOutcome = (open: OpenSetup, round: CaRound): Outcome => ({
   lines: [`Round ${round} of 3: ${EFFECTS[round]}`, ...installLines(open, round)],
 });
 
-function installLines({ folders, setup, path, command }: OpenSetup, round: CaRound): string[] {
+function installLines({ setup, path, command }: OpenSetup, round: CaRound): string[] {
   const people = folders.operatorsOf(setup).map((name) => path(name));
   return [
     "Copy each folder to its hosts, and install it on one host at a time, with `sherd wait --ready` after each node:",
@@ -69,14 +70,14 @@ function installLines({ folders, setup, path, command }: OpenSetup, round: CaRou
 /** Names the members and the connected proxies that do not use the round's files. A silent member is among them. */
 async function notInstalled(open: OpenSetup, round: CaRound, { ignoreProxies }: CaOptions): Promise<string[]> {
   const { nodes, proxies } = await open.client.status();
-  const caSha256 = open.folders.caDigestOf(open.setup);
+  const caSha256 = folders.caDigestOf(open.setup);
   const isInstalled = ({ name, certificates = [] }: NodeSummary): boolean =>
     certificates.length > 0 &&
     certificates.every(
       (one) =>
         one.caSha256 === caSha256 &&
         // The CA file is installed before the certificate, which only round 2 replaces.
-        (round !== 2 || one.expiry.notAfterMs === open.folders.nodeExpiryOf(open.setup, name)),
+        (round !== 2 || one.expiry.notAfterMs === folders.nodeExpiryOf(open.setup, name)),
     );
   const behind = (ignoreProxies === true ? [] : (proxies?.list ?? [])).filter(
     (proxy) => proxy.isConnected && (proxy.caSha256 ?? caSha256) !== caSha256,

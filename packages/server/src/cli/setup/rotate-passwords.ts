@@ -1,3 +1,4 @@
+import * as folders from "../../setup/index.ts";
 import type { NodeSummary } from "../../status/status-summary.ts";
 import { type Answer, isConnectionFailure } from "../admin/client.ts";
 import { Refusal } from "../admin/outcome.ts";
@@ -7,7 +8,7 @@ import { type Change, callCluster, clusterPasswords, type OpenSetup } from "./st
 
 /** A user that the cluster lacks, such as a deleted one, changes only in the folders. */
 export async function beginRotation(open: OpenSetup, users: readonly string[]): Promise<Change> {
-  const { folders, setup, command } = open;
+  const { setup, command } = open;
   const existing = await clusterPasswords(open);
   return {
     record() {
@@ -33,10 +34,9 @@ export async function beginRotation(open: OpenSetup, users: readonly string[]): 
   };
 }
 
-const newHash = ({ folders, setup }: OpenSetup, user: string): string =>
-  folders.hashOf(folders.nextPassword(setup, user));
+const newHash = ({ setup }: OpenSetup, user: string): string => folders.hashOf(folders.nextPassword(setup, user));
 
-function handOutLines({ folders, setup, path }: OpenSetup, users: readonly string[]): string[] {
+function handOutLines({ setup, path }: OpenSetup, users: readonly string[]): string[] {
   const hosts = folders.hostsOf(setup).map(({ name }) => name);
   const installs = [
     ...(users.some((user) => folders.seededUsers(setup).includes(user)) ? hosts : []),
@@ -56,7 +56,7 @@ function handOutLines({ folders, setup, path }: OpenSetup, users: readonly strin
 }
 
 export async function finishRotation(open: OpenSetup, names: readonly string[], timeoutS: number): Promise<Change> {
-  const { folders, setup, command } = open;
+  const { setup, command } = open;
   const users = names.filter((user) => folders.isRotating(setup, user));
   const others = names.filter((user) => !users.includes(user));
   const idle = `No rotation of ${others.join(", ")} is under way. To begin one, run: ${command("rotate", ...others)}`;

@@ -1,29 +1,20 @@
 /** The step that every subcommand of `sherd setup` takes. */
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { STAMP_USER } from "../../daemon/stamp-user.ts";
 import { userPath } from "../../platform/user-path.ts";
 import type { Context, Setup } from "../../setup/index.ts";
+import * as folders from "../../setup/index.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import { type AdminClient, adminClient, nodeForMapChanges } from "../admin/client.ts";
 import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
 import { passwordsIn } from "../admin/passwords.ts";
-import { addJsonOption, type ReportOptions } from "../admin/report.ts";
-
-export interface SetupOptions extends ReportOptions {
-  readonly directory: string;
-}
-
-const DIRECTORY_DEFAULT = "setup";
-
-export const addSetupOptions = (command: Command): Command =>
-  addJsonOption(command).option("--directory <path>", "the directory that `sherd init` has written", DIRECTORY_DEFAULT);
+import { DIRECTORY_DEFAULT, type SetupOptions } from "./options.ts";
 
 /** The directory of a setup, which need not exist. */
 export interface SetupPlace {
-  readonly folders: typeof import("../../setup/index.ts");
   readonly context: Context;
   /** Returns a path below the setup's directory, quoted for a shell. */
   path(...names: string[]): string;
@@ -59,7 +50,7 @@ export function runSetupStep(
 ): Promise<void> {
   return runAdminCommand(options, async () => {
     const open = await openSetup(options);
-    const { folders, context } = open;
+    const { context } = open;
     const stamps = await clusterStamps(open);
     if (!stamps.every((stamp) => folders.hasStamp(open.setup, stamp))) throw staleCopy(open);
     const change = await plan(open);
@@ -73,22 +64,20 @@ export function runSetupStep(
   });
 }
 
-export async function setupPlace({ directory }: SetupOptions): Promise<SetupPlace> {
-  // The help and the shell's completion load every command, and should not load the X.509 library.
-  const folders = await import("../../setup/index.ts");
+export function setupPlace({ directory }: SetupOptions): SetupPlace {
   const warn = (warning: string): void => void process.stderr.write(`warning: ${warning}\n`);
   const context = { directory: resolve(userPath(directory)), nowMs: Date.now(), warn };
   const shown = /^[~-]/.test(directory) ? context.directory : directory;
   const path = (...names: string[]): string => folders.shellWord(join(shown, ...names));
   const where = directory === DIRECTORY_DEFAULT ? [] : ["--directory", path()];
   const command = (...words: string[]): string => ["sherd setup", ...words, ...where].join(" ");
-  return { folders, context, path, command };
+  return { context, path, command };
 }
 
 /** Connects to the cluster of a setup, and does not check whether this copy of the setup is the current one. */
 async function openSetup(options: SetupOptions): Promise<OpenSetup> {
-  const place = await setupPlace(options);
-  const { folders, context, path } = place;
+  const place = setupPlace(options);
+  const { context, path } = place;
   const setup = folders.readRecord(context.directory);
   // An interrupted round may have left the operator's own certificate, or the folders to be installed, incomplete.
   if (folders.caRoundOf(setup) !== undefined)
@@ -136,7 +125,7 @@ const clusterStamps = async (open: OpenSetup): Promise<string[]> =>
 
 /** Replaces the stamps that were read. Removing a hash fails if it is gone, so of two copies at most one succeeds. */
 export async function stampCluster(open: OpenSetup, read: readonly string[]): Promise<void> {
-  const { stamp, withdraw } = open.folders.addStamp(open.setup, open.context.nowMs);
+  const { stamp, withdraw } = folders.addStamp(open.setup, open.context.nowMs);
   const answer = await askCluster(open, [
     "ACL",
     "SETUSER",
