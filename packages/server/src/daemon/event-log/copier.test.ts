@@ -204,3 +204,13 @@ test("a node of 0.10.0 is read and followed, and its events are copied once it i
   world.remove(1);
   expect((await upgraded.texts()).sort()).toEqual(["node-1 a 1", "node-1 b 2", "node-2 c 1"]);
 });
+
+test("a summary does not replace the login of the same millisecond", async () => {
+  const world = new World();
+  const node = world.start(1);
+  const [login, firstAtMs] = [{ kind: "logins", text: "login" } as const, world.nowMs];
+  node.log.record(login);
+  world.nowMs += 3_600_000;
+  node.log.record(login, undefined, { count: 9, firstAtMs });
+  expect(await node.texts()).toEqual(["node-1 login 9", "node-1 login 1"]);
+});

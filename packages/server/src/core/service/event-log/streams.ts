@@ -19,6 +19,10 @@ export const streamNameOf = (origin: string, event: LoggedEvent): string =>
 
 export const eventIdOf = ({ origin, sequence }: NodeEvent): string => `${origin.slice(0, ORIGIN_DIGITS)}-${sequence}`;
 
+/** A summary can begin in the same millisecond as the event before it, but has another predecessor. */
+const areVersions = (one: LoggedEvent, other: LoggedEvent): boolean =>
+  one.previous === other.previous && one.firstAtMs === other.firstAtMs && isSameEvent(one, other);
+
 /** Sorts events into their streams, oldest first. Of several copies of one event, only the latest version stays. */
 export function streamsOf(events: readonly NodeEvent[]): Map<string, NodeEvent[]> {
   const streams = new Map<string, NodeEvent[]>();
@@ -28,7 +32,7 @@ export function streamsOf(events: readonly NodeEvent[]): Map<string, NodeEvent[]
     streams.set(name, stream);
     // Only the last event of a list absorbs repetitions, so its versions are neighbors.
     const last = stream.at(-1);
-    if (last !== undefined && last.firstAtMs === event.firstAtMs && isSameEvent(last, event)) stream.pop();
+    if (last !== undefined && areVersions(last, event)) stream.pop();
     stream.push(event);
   }
   return streams;
