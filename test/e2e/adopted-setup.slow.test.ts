@@ -9,7 +9,7 @@ import { FakeHost } from "../harness/fake-host.ts";
 
 const USERS = {
   app: "on #1 ~* &* +@all -@admin",
-  billing: "on #2 ~billing:* db=14 +@all -@admin",
+  billing: "on #2 ~billing:* db=1,14 +@all -@admin",
   alice: "on #3 ~* &* +@all",
   former: "off #4 ~* &* +@all",
   prometheus: "on #5 -@all +info",
@@ -47,7 +47,7 @@ test.runIf(process.platform === "linux")(
     const { setup } = await folders.derive(folders.readRecord(path("setup")), contextOf("setup"), true);
     expect(folders.usersOf(setup)).toEqual(["operator", "backup", "proxy", "app", "billing", "alice"]);
     expect(folders.archiversOf(setup).sort()).toEqual(["a", "b"]);
-    expect(read("setup/billing/user.acl")).toMatch(/^user billing #\w{64} on ~billing:\* db=14 \+@all -@admin\n$/);
+    expect(read("setup/billing/user.acl")).toMatch(/^user billing #\w{64} on ~billing:\* db=1,14 \+@all -@admin\n$/);
     expect(read("setup/billing/app.env")).toMatch(/\/14\n$/);
 
     const refused = await host.install(path("setup/app"));

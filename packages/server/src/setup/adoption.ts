@@ -8,6 +8,7 @@ import { syncDirectory } from "../daemon/durable-file.ts";
 import { type ClusterFileNode, checkClusterFile, nameSchema } from "../planning/cluster-file.ts";
 import type { BackupLocation } from "./backup-location.ts";
 import { beginCaRotation } from "./ca-rotation.ts";
+import { databasesInRules } from "./client-databases.ts";
 import { withoutClashes } from "./host-changes.ts";
 import { archiversOf, hostsOf } from "./host-roles.ts";
 import type { InstalledHost } from "./installed-host.ts";
@@ -138,12 +139,7 @@ export async function recordAdoption(directory: string, findings: Findings, nowM
   const names = members.cluster.nodes.map(({ name }) => name);
   for (const [at, name] of names.entries()) checkNewName(name, [OPERATOR, ...names.slice(0, at)], "The cluster");
   const { clients, people } = sortUsers(findings, names);
-  const databases = Object.fromEntries(
-    clients.flatMap((name) => {
-      const [, database] = / db=(\d+)/.exec(` ${users.get(name)?.join(" ")}`) ?? [];
-      return database === undefined ? [] : [[name, Number(database)]];
-    }),
-  );
+  const databases = databasesInRules(clients, users);
   mkdirSync(dirname(directory), { recursive: true });
   const draft = mkdtempSync(join(dirname(directory), `.${basename(directory)}-`));
   try {

@@ -1,6 +1,6 @@
 /** Keeps the clients of a setup apart, by giving each a database. */
 import { DATABASES } from "../core/base/index.ts";
-import { invalid } from "./names.ts";
+import { FIRST_CLIENT, invalid } from "./names.ts";
 import type { Setup } from "./operator-record.ts";
 
 /** The last database is never assigned, because docs/guide/undo.md restores keys into it. */
@@ -23,6 +23,30 @@ export function databaseForNewClient(setup: Setup, sharedWith: string | undefine
   for (let database = SPARE_DATABASE - 1; database > 0; database -= 1) if (!taken.has(database)) return database;
   throw invalid(
     `--add-client: all ${SPARE_DATABASE} databases for clients are taken. Use another cluster, or add --share CLIENT, which lets both applications read and delete each other's keys.`,
+  );
+}
+
+/**
+ * Finds the database that each client was given, from its rules as ACL LIST has them. Further databases that an operator
+ * has allowed since are low ones, those of the first client, or the spare one.
+ */
+export function databasesInRules(
+  clients: readonly string[],
+  users: ReadonlyMap<string, readonly string[]>,
+): Record<string, number> {
+  const allowedTo = (name: string): number[] | undefined =>
+    users
+      .get(name)
+      ?.find((rule) => rule.startsWith("db="))
+      ?.match(/\d+/g)
+      ?.map(Number);
+  const ofFirst = allowedTo(FIRST_CLIENT) ?? [];
+  return Object.fromEntries(
+    clients.flatMap((name) => {
+      const allowed = allowedTo(name) ?? [];
+      const own = allowed.findLast((one) => one < SPARE_DATABASE && !ofFirst.includes(one)) ?? allowed[0];
+      return own === undefined ? [] : [[name, own]];
+    }),
   );
 }
 
