@@ -39,7 +39,15 @@ export {
 export { urlOf } from "./operator-env.ts";
 export { operatorPath, passwordOf, readRecord, recordCluster, type Setup } from "./operator-record.ts";
 export { checkOperator, operatorRules, operatorsOf, recordOperator } from "./operators.ts";
-export { endRotation, handOutPassword, isHandedOut, isRotating, nextPassword, usersOf } from "./password-rotation.ts";
+export {
+  endRotation,
+  handOutPassword,
+  isHandedOut,
+  isRotating,
+  nextPassword,
+  recordNewPassword,
+  usersOf,
+} from "./password-rotation.ts";
 export { seededUsers } from "./stale-passwords.ts";
 export { addStamp, hasStamp } from "./stamps.ts";
 export { hashOf } from "./users.ts";

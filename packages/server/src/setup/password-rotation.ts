@@ -27,6 +27,13 @@ export function nextPassword(setup: Setup, user: string): string {
   return keepOrCreate(operatorPath(setup, ROTATING, user), () => `${newPassword()}\n`).trim();
 }
 
+/** The password of an unfinished rotation may have leaked too, so it is kept only if it has not been handed out. */
+export function recordNewPassword(setup: Setup, user: string): void {
+  if (isRotating(setup, user) && isHandedOut(setup, user))
+    replaceFile(operatorPath(setup, ROTATING, user), `${newPassword()}\n`);
+  else nextPassword(setup, user);
+}
+
 /** Puts the new password into the files that people may edit, and leaves the rest of them as it is. */
 export function handOutPassword(setup: Setup, user: string): void {
   const password = nextPassword(setup, user);

@@ -12,7 +12,7 @@ export async function beginRotation(open: OpenSetup, users: readonly string[]): 
   const existing = await clusterPasswords(open);
   return {
     record() {
-      for (const user of users) folders.nextPassword(setup, user);
+      for (const user of users) folders.recordNewPassword(setup, user);
     },
     async apply() {
       for (const user of users) {
