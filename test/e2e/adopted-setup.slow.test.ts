@@ -66,5 +66,12 @@ test.runIf(process.platform === "linux")(
     await folders.derive(replaced, contextOf("setup"), false);
     const authority = new X509Certificate(read("setup/operator/ca-rotation/new.pem"));
     expect(new X509Certificate(read("setup/c/node.pem")).verify(authority.publicKey)).toBe(true);
+
+    folders.recordCaRound(replaced, 2);
+    await folders.derive(replaced, contextOf("setup"), false);
+    // `scp -r` leaves the files of the previous copy on the host.
+    writeFileSync(path("setup/app/proxy.kept"), "");
+    writeFileSync(path("setup/app/proxy.env"), read("setup/app/proxy.env").replace("=secret", "=other"));
+    expect(await host.install(path("setup/app"))).toMatchObject({ code: 0, started: ["sherd-proxy"] });
   },
 );

@@ -1,6 +1,7 @@
 /** The installer of `sherd init`, with a program that only sleeps in place of sherd. */
 import {
   appendFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,7 +16,14 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { addClient, addHost, createSetup, parseHosts, renewSetup } from "../../packages/server/src/setup/index.ts";
+import {
+  addClient,
+  addHost,
+  addStamp,
+  createSetup,
+  parseHosts,
+  renewSetup,
+} from "../../packages/server/src/setup/index.ts";
 import { deployText } from "../harness/deployments.ts";
 import { FakeHost } from "../harness/fake-host.ts";
 
@@ -151,6 +159,29 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
     expect(new Set(texts.map((text) => (parse(text) as { name: string }).name)).size).toBe(3);
   });
 
+  test("removes the containers of the project `sherd` before it replaces their Compose file", async () => {
+    const { host, folder } = await prepare();
+    const current = readFileSync(folder("b", "compose.yaml"), "utf8");
+    writeFileSync(folder("b", "compose.yaml"), current.replace(/^name: .*/m, "name: sherd"));
+    await host.install(folder("b"), ["--new-cluster", "--compose"]);
+    writeFileSync(folder("b", "compose.yaml"), current);
+    const logs = `case $4 in up | down) echo "$4 $(grep ^name: "$3")" >>'${host.path("calls")}' ;; esac\n`;
+    writeFileSync(
+      host.path("bin/docker"),
+      host.read("bin/docker").replace("\n", () => `\n${logs}`),
+    );
+    for (let run = 0; run < 2; run += 1) expect(await host.install(folder("b"))).toMatchObject({ code: 0 });
+    expect(host.read("calls")).toBe("down name: sherd\nup name: sherd-host\nup name: sherd-host\n");
+  });
+
+  test("restarts a node for a removed CA, even if its host's client is installed first", async () => {
+    const { host, folder } = await prepare();
+    await host.install(folder("b"), ["--new-cluster"]);
+    appendFileSync(host.path("etc/sherd/ca.pem"), host.read("etc/sherd/ca.pem"));
+    await host.install(folder("app"));
+    expect(await host.install(folder("b"))).toMatchObject({ code: 0, started: ["sherd"] });
+  });
+
   test("creates the user before it asks to give it an existing archive", async () => {
     const { host, folder } = await prepare();
     mkdirSync(host.path("srv/my backups/earlier"), { recursive: true });
@@ -237,6 +268,17 @@ describe.runIf(process.platform === "linux")("the installer", { timeout: 180_000
       folder: "a",
     },
     { says: "runs the node b", before: installB, folder: "c" },
+    {
+      says: "is older than what this host has",
+      before: async (prepared) => {
+        const { context, folder } = prepared;
+        cpSync(folder("app"), folder("old"), { recursive: true });
+        addStamp((await renewSetup(context)).setup, context.nowMs);
+        await renewSetup(context);
+        await installB(prepared);
+      },
+      folder: "old",
+    },
     { says: "was installed with systemd", before: installB, args: ["--compose"] },
     {
       says: "belongs to another cluster",

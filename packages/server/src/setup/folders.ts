@@ -149,7 +149,9 @@ function writeInstaller(
 ): void {
   replaceFile(join(folder, "ca.pem"), readSetupFile(operatorPath(setup, "ca.pem")));
   for (const unit of units) replaceFile(join(folder, unit), deployFile(unit));
-  const assignments = envFile({ cluster: setup.cluster.cluster, revision: `${revisionOf(setup)}`, ...facts });
+  // The script must not look for the markers, because a copy onto an earlier one leaves them behind.
+  const kept = ["node", BACKUP_USER, PROXY_USER].filter((stem) => isKeyKept(join(folder, stem))).join(" ");
+  const assignments = envFile({ cluster: setup.cluster.cluster, revision: `${revisionOf(setup)}`, kept, ...facts });
   const script = deployFile("init/install").replace(/^# FACTS\n/m, () => assignments);
   replaceFile(join(folder, "install"), script, EXECUTABLE);
 }
