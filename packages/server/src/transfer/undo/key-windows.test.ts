@@ -52,7 +52,7 @@ test("each key has the window of its earliest line, and a new state only if an e
   const windows = new KeyWindows(listOf(...LINES));
   expect([windows.fromMs, windows.toMs]).toEqual([10, 71]);
   expect(await replay(windows, writes)).toEqual(WRITES.map(([, , period]) => period));
-  expect([..."abcdef"].map((key) => windows.stateBefore(nameOf(key)))).toEqual([10, 10, 40, 40, 10, 70]);
+  expect(Array.from("abcdef").map((key) => windows.stateBefore(nameOf(key)))).toEqual([10, 10, 40, 40, 10, 70]);
 });
 
 test("a list with too many states, or with a line without times, is refused", async () => {
