@@ -1,5 +1,5 @@
 /**
- * The record of a change of the CA. While one is under way, the operator's `ca.pem` and `ca.key` are derived from it.
+ * The record of a change of the CA. While one is in progress, the operator's `ca.pem` and `ca.key` are derived from it.
  *
  * | round | trusted | signs |
  * |---|---|---|
@@ -21,7 +21,7 @@ export type CaRound = 1 | 2 | 3;
 
 const FOLDER = "ca-rotation";
 
-/** Returns undefined if no rotation is under way. */
+/** Returns undefined if no rotation is in progress. */
 export function caRoundOf(setup: Setup): CaRound | undefined {
   const path = operatorPath(setup, FOLDER, "round");
   if (!existsSync(path)) return undefined;

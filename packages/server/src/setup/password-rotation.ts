@@ -21,7 +21,7 @@ export const usersOf = (setup: Setup): string[] => [
 
 export const isRotating = (setup: Setup, user: string): boolean => existsSync(operatorPath(setup, ROTATING, user));
 
-/** Returns the user's new password, which is created unless a rotation is under way. */
+/** Returns the user's new password, which is created unless a rotation is in progress. */
 export function nextPassword(setup: Setup, user: string): string {
   privateFolder(operatorPath(setup, ROTATING));
   return keepOrCreate(operatorPath(setup, ROTATING, user), () => `${newPassword()}\n`).trim();

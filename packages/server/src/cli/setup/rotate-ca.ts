@@ -22,7 +22,7 @@ export async function rotateCa(open: OpenSetup, options: CaOptions): Promise<Cha
   const { setup, context, command } = open;
   const round = folders.caRoundOf(setup);
   if (options.finish === true && round !== 3) {
-    const state = round === undefined ? "no rotation of the CA is under way" : `this is only round ${round} of 3`;
+    const state = round === undefined ? "no rotation of the CA is in progress" : `this is only round ${round} of 3`;
     throw new Refusal(`Nothing was changed: ${state}. For the next round, run: ${command("rotate", "ca")}`);
   }
   const change = (record: () => unknown, outcome: Outcome): Change => ({ record, apply() {}, report: () => outcome });

@@ -59,7 +59,7 @@ export async function finishRotation(open: OpenSetup, names: readonly string[], 
   const { setup, command } = open;
   const users = names.filter((user) => folders.isRotating(setup, user));
   const others = names.filter((user) => !users.includes(user));
-  const idle = `No rotation of ${others.join(", ")} is under way. To begin one, run: ${command("rotate", ...others)}`;
+  const idle = `No rotation of ${others.join(", ")} is in progress. To begin one, run: ${command("rotate", ...others)}`;
   if (users.length === 0) throw new Refusal(idle);
   if (others.length > 0) open.context.warn(idle);
   const interrupted = users.filter((user) => !folders.isHandedOut(setup, user));
