@@ -13,3 +13,20 @@ test.for([
   const mayRun = (command: string): boolean => commands.has(commandByName(utf8Bytes(command)) as CommandSpec);
   expect([...allowed, ...denied].filter(mayRun)).toEqual(allowed);
 });
+
+test.for([
+  [undefined, true],
+  [0, true],
+  [14, false],
+] as const)(
+  "whether a client of database %s may change the functions that all clients share: %s",
+  ([database, may]) => {
+    const name = "billing";
+    const { commands } = parseUser({
+      name,
+      rules: aclLine(name, "password", database).slice(`user ${name} `.length, -1),
+    });
+    const allowed = [...commands].map((command) => command.name);
+    expect(["function|load", "function|delete", "fcall"].map((one) => allowed.includes(one))).toEqual([may, may, true]);
+  },
+);

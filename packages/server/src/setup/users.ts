@@ -19,6 +19,8 @@ const RULES: ReadonlyMap<string, string> = new Map([
  * notifications on. All databases share the functions, so a client cannot remove them all.
  */
 const CLIENT_RULES = `+@all -@admin -flushall -swapdb -migrate -function|flush -function|restore +client|list +config|get +role +module|list ${ADDS_EVENTS}`;
+/** A replaced function runs with its caller's permissions, so only the clients of database 0 may change functions. */
+const NO_FUNCTION_CHANGES = "-function|load -function|delete";
 
 /** Returns 256 random bits as hex digits, which need no quoting in a URL or a shell. */
 export const newPassword = (): string => randomBytes(32).toString("hex");
@@ -28,7 +30,8 @@ export const hashOf = (password: string): string => createHash("sha256").update(
 /** Returns the user's line of an ACL file, which has only the hash of the password. `database` confines a client. */
 export function aclLine(user: string, password: string, database?: number): string {
   const clientRules = `~* &* ${database === undefined ? "" : `db=${database} `}${CLIENT_RULES}`;
-  return `user ${user} on #${hashOf(password)} ${RULES.get(user) ?? clientRules}\n`;
+  const ownRules = (database ?? 0) === 0 ? clientRules : `${clientRules} ${NO_FUNCTION_CHANGES}`;
+  return `user ${user} on #${hashOf(password)} ${RULES.get(user) ?? ownRules}\n`;
 }
 
 export const NO_DEFAULT_USER = "user default off resetchannels -@all\n";
