@@ -1,5 +1,5 @@
 /** Decides which databases a command uses, for Valkey's rules `db=` and `resetdbs`. */
-import { DATABASES, EVERY_DATABASE, hasDatabase, latin1 } from "../../base/index.ts";
+import { DATABASES, type DatabaseSet, EVERY_DATABASE, hasDatabase, latin1 } from "../../base/index.ts";
 import { type CommandSpec, categoriesOf, channelsOf, word } from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
@@ -58,27 +58,20 @@ export function databaseOfChannel(name: string): number | undefined {
 export const mayUseDatabase = (user: Pick<User, "databases"> | undefined, database: number | undefined): boolean =>
   database === undefined || user?.databases === undefined || hasDatabase(user.databases, database);
 
-export const hasAllDatabases = ({ databases = EVERY_DATABASE }: User): boolean => databases === EVERY_DATABASE;
-
-/** Changes are reported without their database, so this mode tells a client the key names of all databases. */
-function tracksAllKeys(spec: CommandSpec, args: Args): boolean {
-  if (spec.name !== "client|tracking") return false;
-  const words = args.map(word);
-  for (let at = 2; at < words.length; at += words[at] === "prefix" || words[at] === "redirect" ? 2 : 1)
-    if (words[at] === "bcast") return words[1] === "on";
-  return false;
-}
+/** A connection that has lost its user has no databases. */
+export const databasesOf = (user: Pick<User, "databases"> | undefined): DatabaseSet =>
+  user === undefined ? 0 : (user.databases ?? EVERY_DATABASE);
 
 /**
  * Returns what Valkey reports if the command needs a database that the user lacks: the number if an argument names it,
  * and otherwise the command's name. `selected` is the database in which the command would run.
  */
 export function deniedDatabase(user: User, spec: CommandSpec, args: Args, selected: number): string | undefined {
-  if (hasAllDatabases(user)) return undefined;
+  if (databasesOf(user) === EVERY_DATABASE) return undefined;
   const isDenied = (database: number | undefined): boolean => !mayUseDatabase(user, database);
   const named = NAMED_IN.get(spec.name)?.(args).map(databaseIn).find(isDenied);
   if (named !== undefined) return `${named}`;
-  if (ON_ALL.has(spec) || tracksAllKeys(spec, args)) return spec.name;
+  if (ON_ALL.has(spec)) return spec.name;
   if ((isDenied(selected) && ON_SELECTED.has(spec)) || (isDenied(0) && ON_INDEXES.has(spec))) return spec.name;
   if (spec.channels === undefined || spec.channels.use === "unsubscribe") return undefined;
   const prefixes = channelsOf(spec, args).map((channel) => latin1(channel.subarray(0, EVENT_PREFIX_BYTES_MAX)));

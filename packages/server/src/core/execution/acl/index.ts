@@ -13,7 +13,7 @@
  */
 export { Access, type Login } from "./access.ts";
 export type { AccessLogEntry } from "./access-log.ts";
-export { databaseOfChannel, hasAllDatabases, mayUseDatabase } from "./databases.ts";
+export { databaseOfChannel, databasesOf, mayUseDatabase } from "./databases.ts";
 export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey, prefixDenialOf } from "./denial.ts";
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";

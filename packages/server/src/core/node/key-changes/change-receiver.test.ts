@@ -80,6 +80,10 @@ test.each<[KeyChangeMessage, string]>([
     { tag: MessageTag.changes, batch: BATCH },
     "3e 0500000000000000 0100000000000000 00 01000000 0100000061 03000000 6e2037",
   ],
+  [
+    { tag: MessageTag.changes, batch: { ...BATCH, keys: [["a", "", 0x8001]] } },
+    "3e 0500000000000000 0100000000000000 00 01000000 0100000061 00000000 0180",
+  ],
   [{ tag: MessageTag.keyEvents, events: EVENTS }, "3f 02 01000000 03 03736574 0100000061"],
 ])("the message %# has the documented bytes", (message, hex) => {
   const bytes = encodeKeyChangeMessage(message);

@@ -17,7 +17,7 @@ const POLL_MS = 500;
 export const FEED_SILENCE_MS = 2_000;
 
 export interface ChangeListener {
-  /** The keys are Latin-1 text, in any database. */
+  /** The keys are Latin-1 text. */
   changed(keys: ChangeBatch["keys"]): void;
   /** Databases have been cleared or swapped. */
   allChanged(): void;

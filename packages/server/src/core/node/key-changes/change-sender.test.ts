@@ -14,12 +14,13 @@ test("too many changed keys invalidate all keys, and later ones are named again"
   });
   sender.onPoll(nodeId("a".repeat(40)), 0);
   for (let bytes = 0; bytes <= QUEUED_BYTES_MAX; bytes += 1_000)
-    sender.changed(latin1Bytes(String(bytes).padEnd(1_000)), NO_WRITER);
+    sender.changed(0, latin1Bytes(String(bytes).padEnd(1_000)), NO_WRITER);
   sender.endIteration();
-  sender.changed(latin1Bytes("key"), NO_WRITER);
+  sender.changed(0, latin1Bytes("key"), NO_WRITER);
+  sender.changed(2, latin1Bytes("key"), NO_WRITER);
   sender.endIteration();
   expect(batches).toMatchObject([
     { isAllChanged: true, keys: [] },
-    { isAllChanged: false, keys: [["key", NO_WRITER]] },
+    { isAllChanged: false, keys: [["key", NO_WRITER, 0b101]] },
   ]);
 });

@@ -1,4 +1,12 @@
-import { coverageProbe, type GroupId, keyOfMapKey, mapKeyOf, type NodeId, type SlotRange } from "../../base/index.ts";
+import {
+  coverageProbe,
+  type DatabaseSet,
+  type GroupId,
+  keyOfMapKey,
+  mapKeyOf,
+  type NodeId,
+  type SlotRange,
+} from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   type ChangeObserver,
@@ -57,8 +65,8 @@ export class ChangeSender implements ChangeObserver {
   #sources: readonly Source[] = [];
   #stream: number;
   #sequence = 0;
-  /** The keys that have changed in this iteration, by `mapKeyOf`, with their writers. */
-  readonly #pending: Map<string, WriterId> = new Map();
+  /** The keys that have changed in this iteration, by `mapKeyOf`, with their writers and databases. */
+  readonly #pending: Map<string, readonly [WriterId, DatabaseSet]> = new Map();
   #pendingBytes = 0;
   #isAllChanged = false;
 
@@ -67,12 +75,13 @@ export class ChangeSender implements ChangeObserver {
     this.#stream = deps.numbers.next();
   }
 
-  changed(key: Uint8Array, writer: WriterId): void {
+  changed(database: number, key: Uint8Array, writer: WriterId): void {
     if (this.#pendingBytes > QUEUED_BYTES_MAX) return;
     const name = mapKeyOf(this.#deps.env.latin1(key));
     const earlier = this.#pending.get(name);
     if (earlier === undefined) this.#pendingBytes += ITEM_BYTES + key.length + writer.length;
-    this.#pending.set(name, earlier === undefined || earlier === writer ? writer : NO_WRITER);
+    const [earlierWriter = writer, databases = 0] = earlier ?? [];
+    this.#pending.set(name, [earlierWriter === writer ? writer : NO_WRITER, databases | (1 << database)]);
   }
 
   allChanged(): void {
@@ -114,7 +123,7 @@ export class ChangeSender implements ChangeObserver {
     if (isTooMuch) coverageProbe("tracking: too many changes");
     const changes = isTooMuch
       ? []
-      : Array.from(this.#pending, ([name, writer]) => [keyOfMapKey(name), writer] as const);
+      : Array.from(this.#pending, ([name, [writer, databases]]) => [keyOfMapKey(name), writer, databases] as const);
     let isAllChanged = this.#isAllChanged || isTooMuch;
     this.#pending.clear();
     this.#pendingBytes = 0;

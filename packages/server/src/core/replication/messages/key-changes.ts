@@ -1,6 +1,14 @@
 /** The messages for keyspace notifications and for the invalidations of client-side caching. */
 
-import { type ByteReader, ByteWriter, latin1, latin1Bytes, SLOT_COUNT, type SlotRange } from "../../base/index.ts";
+import {
+  type ByteReader,
+  ByteWriter,
+  type DatabaseSet,
+  latin1,
+  latin1Bytes,
+  SLOT_COUNT,
+  type SlotRange,
+} from "../../base/index.ts";
 import type { KeyEvent } from "../../execution/commands/index.ts";
 import { readKeyEvents, type WriterId, writeKeyEvents } from "../../execution/state-machine/index.ts";
 import { MessageTag } from "./tags.ts";
@@ -33,8 +41,8 @@ export interface FeedStatus extends FeedPosition {
 export interface ChangeBatch extends FeedPosition {
   /** Databases have been cleared or swapped. */
   readonly isAllChanged: boolean;
-  /** The keys as Latin-1 text, each with its writer. */
-  readonly keys: readonly (readonly [key: string, writer: WriterId])[];
+  /** The keys as Latin-1 text, each with its writer and the databases in which it has changed. 0.10.0 names none. */
+  readonly keys: readonly (readonly [key: string, writer: WriterId, databases?: DatabaseSet])[];
 }
 
 export type KeyChangeMessage =
@@ -98,12 +106,14 @@ function writeBatch(out: ByteWriter, { stream, sequence, isAllChanged, keys }: C
     out.block(latin1Bytes(key));
     out.block(latin1Bytes(writer));
   }
+  for (const [, , databases] of keys) if (databases !== undefined) out.u16(databases);
 }
 
 function readBatch(input: ByteReader): ChangeBatch {
   const [stream, sequence, isAllChanged] = [input.u64(), input.u64(), input.u8() !== 0];
-  const keys: [string, WriterId][] = [];
+  const keys: [string, WriterId, DatabaseSet?][] = [];
   for (let left = input.u32(); left > 0; left -= 1) keys.push([latin1(input.block()), latin1(input.block())]);
+  if (input.remaining > 0) for (const change of keys) change[2] = input.u16();
   return { stream, sequence, isAllChanged, keys };
 }
 

@@ -1,5 +1,5 @@
 import { counterStart, LEADER_WAIT_MS } from "../../base/index.ts";
-import { hasAllDatabases } from "../../execution/acl/index.ts";
+import { databasesOf } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ServerInfo } from "../admin/index.ts";
 import { allowsSubscriptions, unblockIfDenied } from "./checks/index.ts";
@@ -86,9 +86,9 @@ export class Connections extends SharedState {
       if (isLockedOut && user !== undefined) client.revokeAccess();
       else if (updatedUser !== undefined && subscriber !== undefined && !allowsSubscriptions(updatedUser, subscriber))
         client.revokeAccess();
-      else if (updatedUser !== undefined && client.tracker?.options.mode === "bcast" && !hasAllDatabases(updatedUser))
-        client.revokeAccess();
       else client.user = updatedUser;
+      if (client.user !== undefined && databasesOf(client.user) !== databasesOf(user))
+        client.tracker?.onOtherDatabases();
       if (client.user !== user) unblockIfDenied(client, this);
     }
   }

@@ -3,7 +3,7 @@ import { SlicedTasks, SOCKET_WORK_BYTES, type Task } from "../../execution/admis
 import type { Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { MessageRun, merged } from "./message-run.ts";
-import type { Audience, Inbox, Receiver } from "./subscriber.ts";
+import { type Audience, type Inbox, mayReceive, type Receiver } from "./subscriber.ts";
 
 /** The limit of the backlog's memory, if half of the budget for output is as much. */
 const DELIVERY_BACKLOG_BYTES_MAX: number = 256 * MIB;
@@ -24,7 +24,8 @@ const RECEIVER_WORK_BYTES: number = 4 * KIB;
 const SKIP_WORK_BYTES = 64;
 
 interface Batch {
-  readonly runs: Map<Audience, MessageRun>;
+  /** An audience has one run for the keyspace notifications of each database, and one for all other messages. */
+  readonly runs: Map<Audience, Map<number | undefined, MessageRun>>;
   messages: number;
   /** The memory of the runs, and their size multiplied by their receivers. */
   bytes: number;
@@ -101,16 +102,17 @@ export class DeliveryBacklog {
     return true;
   }
 
-  /** Copies the message. In RESP3, an array is sent as a push. */
-  add(audience: Audience, message: Reply): void {
+  /** Copies the message. In RESP3, an array is sent as a push. See `mayReceive` for the database. */
+  add(audience: Audience, message: Reply, database?: number): void {
     if (this.bytes >= this.#bytesMax) this.#closeLargestAudiences();
     if (audience.members.size === 0) return;
     const batch = this.#open ?? this.#openBatch();
-    let run = batch.runs.get(audience);
+    const runs = batch.runs.get(audience) ?? new Map<number | undefined, MessageRun>();
+    let run = runs.get(database);
     const overheadBytes = MESSAGE_BYTES + (run === undefined ? RUN_BYTES : 0);
     if (run === undefined) {
       run = new MessageRun();
-      batch.runs.set(audience, run);
+      batch.runs.set(audience, runs.set(database, run));
     }
     const length = run.add(message, batch.messages);
     batch.messages += 1;
@@ -135,10 +137,12 @@ export class DeliveryBacklog {
       inbox.next += 1;
       const inOrder: MessageRun[] = [];
       for (const audience of owed) {
-        const run = batch.runs.get(audience) as MessageRun;
-        bytes += run.length;
-        if (audience.overtakesReplies) receiver.append(run, true);
-        else inOrder.push(run);
+        for (const [database, run] of batch.runs.get(audience) ?? []) {
+          if (!mayReceive(receiver, database)) continue;
+          bytes += run.length;
+          if (audience.overtakesReplies) receiver.append(run, true);
+          else inOrder.push(run);
+        }
       }
       if (inOrder.length > 0) receiver.append(merged(inOrder), false);
     }
@@ -212,8 +216,9 @@ export class DeliveryBacklog {
   #closeLargestAudiences(): void {
     const work = new Map<Audience, number>();
     for (const { runs } of this.#batches) {
-      for (const [audience, { length }] of runs)
-        work.set(audience, (work.get(audience) ?? 0) + length * audience.members.size);
+      for (const [audience, ofAudience] of runs)
+        for (const { length } of ofAudience.values())
+          work.set(audience, (work.get(audience) ?? 0) + length * audience.members.size);
     }
     const before = this.closed;
     // The messages of an audience without members go first, because that closes nobody.
@@ -230,9 +235,8 @@ export class DeliveryBacklog {
   }
 
   #drop(batch: Batch, audience: Audience): void {
-    const run = batch.runs.get(audience);
-    if (run === undefined) return;
+    for (const run of batch.runs.get(audience)?.values() ?? [])
+      this.#count(batch, -(RUN_BYTES + run.length + run.numbers.length * MESSAGE_BYTES), 0);
     batch.runs.delete(audience);
-    this.#count(batch, -(RUN_BYTES + run.length + run.numbers.length * MESSAGE_BYTES), 0);
   }
 }

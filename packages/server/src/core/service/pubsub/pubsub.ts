@@ -1,5 +1,5 @@
 import { assert, Glob, KIB, keyOfMapKey, latin1, latin1Bytes, MIB, mapKeyOf } from "../../base/index.ts";
-import { databaseOfChannel, mayUseDatabase } from "../../execution/acl/index.ts";
+import { databaseOfChannel } from "../../execution/acl/index.ts";
 import {
   AsyncReply,
   type ErrorReply,
@@ -14,7 +14,7 @@ import { DeliveryBacklog } from "./delivery-backlog.ts";
 import { mayGetEvents, mayGetMisses } from "./event-channels.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage, pushOf } from "./pushed-message.ts";
-import { Audience, type Receiver, type Subscriber, type SubscriptionKind } from "./subscriber.ts";
+import { Audience, mayReceive, type Receiver, type Subscriber, type SubscriptionKind } from "./subscriber.ts";
 import { SubscriptionHold } from "./subscription-hold.ts";
 import { type WaitingClient, WaitingClients } from "./waiting-clients.ts";
 
@@ -324,8 +324,7 @@ export class PubSub implements LocalSubscribers {
     const name = latin1(channel);
     const audience = byName.get(mapKeyOf(name));
     const database = sharded ? undefined : databaseOfChannel(name);
-    const send = (to: Audience, reply: Reply): number =>
-      database === undefined ? sender.send(to, reply) : this.#sendEvent(to, reply, database);
+    const send = (to: Audience, reply: Reply): number => sender.send(to, reply, database);
     let own: Uint8Array | undefined;
     let received = 0;
     if (audience !== undefined) {
@@ -341,22 +340,20 @@ export class PubSub implements LocalSubscribers {
     return received;
   }
 
-  /** A keyspace notification reaches only the subscribers whose users may access its database. */
-  #sendEvent(audience: Audience, message: Reply, database: number): number {
-    const mayReceive = ({ user }: Receiver): boolean => mayUseDatabase(user, database);
-    for (const member of audience.members)
-      if (!mayReceive(member)) return pushNow([...audience.members].filter(mayReceive), message);
-    return this.send(audience, message);
-  }
-
-  /** Sends the message to the audience's present members, and returns their number. Its bytes must not change. */
-  send(audience: Audience, message: Reply): number {
-    const count = audience.members.size;
+  /**
+   * Sends the message to the audience's present members, and returns their number. Its bytes must not change. A keyspace
+   * notification reaches only the members that may access its `database`. In the backlog, the others are counted too.
+   */
+  send(audience: Audience, message: Reply, database?: number): number {
+    let count = audience.members.size;
     if (this.backlog.mayBypass(audience)) {
       const pushed = new PushedMessage(message);
       // A slow subscriber may be disconnected and removed from the set during this loop, which is safe for a `Set`.
-      for (const receiver of audience.members) receiver.push(pushed, audience.overtakesReplies);
-    } else this.backlog.add(audience, message);
+      for (const receiver of audience.members) {
+        if (mayReceive(receiver, database)) receiver.push(pushed, audience.overtakesReplies);
+        else count -= 1;
+      }
+    } else this.backlog.add(audience, message, database);
     return count;
   }
 }

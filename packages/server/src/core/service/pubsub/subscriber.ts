@@ -1,4 +1,5 @@
-import type { User } from "../../execution/acl/index.ts";
+import { hasDatabase } from "../../base/index.ts";
+import { databasesOf, type User } from "../../execution/acl/index.ts";
 import {
   arityFits,
   type CommandSpec,
@@ -38,6 +39,10 @@ export interface Receiver {
   /** Closes the connection immediately, which ends its subscriptions. */
   kill(): void;
 }
+
+/** Whether the receiver may get a keyspace notification of this database. Other messages have no database. */
+export const mayReceive = ({ user }: Receiver, database: number | undefined): boolean =>
+  database === undefined || hasDatabase(databasesOf(user), database);
 
 /** The receivers of the same messages: the subscribers of one channel or pattern, or the clients in MONITOR. */
 export class Audience {

@@ -1,10 +1,12 @@
-import { coverageProbe, keyOfMapKey, mapKeyOf } from "../../base/index.ts";
+import { coverageProbe, type DatabaseSet, EVERY_DATABASE, keyOfMapKey, mapKeyOf } from "../../base/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
 import { Invalidation, type Tracker } from "./tracker.ts";
 
 /** The memory of a key in addition to its name, and of each of its trackers. */
 const KEY_BYTES = 96;
 const ITEM_BYTES = 48;
+/** The cost of finding that a change does not concern a tracker. */
+const SKIP_WORK_BYTES = 64;
 /** A full table drops this share of its keys at once, because finding the oldest key of a `Map` is not cheap. */
 const EVICTED_SHARE = 1 / 64;
 
@@ -12,7 +14,7 @@ const trackersOf = (entry: Tracker | Set<Tracker>): Iterable<Tracker> => (entry 
 
 /**
  * The invalidation table: the keys that this node's clients have read, and for which they have had no invalidation
- * since. As in Valkey, the database is ignored.
+ * since. As in Valkey, the table does not tell a user's databases apart.
  */
 export class KeyTable {
   /** The number of pairs of a key and a tracker. */
@@ -43,9 +45,10 @@ export class KeyTable {
   }
 
   /**
-   * Sends an invalidation to the key's trackers, and removes them. With NOLOOP, the writer's own tracker is skipped.
+   * Sends an invalidation to the key's trackers in these databases, and removes them. With NOLOOP, the writer's own
+   * tracker is skipped.
    */
-  *invalidate(key: string, writer: WriterId | undefined): Generator<number, void> {
+  *invalidate(key: string, writer?: WriterId, databases: DatabaseSet = EVERY_DATABASE): Generator<number, void> {
     const name = mapKeyOf(key);
     const entry = this.#trackers.get(name);
     if (entry === undefined) return;
@@ -54,6 +57,10 @@ export class KeyTable {
     const trackers = [...trackersOf(entry)];
     for (const tracker of trackers) {
       if (!tracker.keys.has(name) || (writer !== undefined && tracker.ignores(writer))) continue;
+      if (databases !== EVERY_DATABASE && (tracker.databases & databases) === 0) {
+        yield SKIP_WORK_BYTES;
+        continue;
+      }
       this.#remove(tracker, name);
       tracker.send(invalidation);
       yield invalidation.workBytes;
@@ -83,7 +90,7 @@ export class KeyTable {
     const share = 1 - EVICTED_SHARE;
     for (const name of this.#trackers.keys()) {
       if (!this.exceeds(Math.ceil(share * keysMax), share * bytesMax)) return;
-      yield* this.invalidate(keyOfMapKey(name), undefined);
+      yield* this.invalidate(keyOfMapKey(name));
     }
   }
 }

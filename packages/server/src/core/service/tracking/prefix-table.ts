@@ -1,3 +1,4 @@
+import { type DatabaseSet, EVERY_DATABASE } from "../../base/index.ts";
 import type { ChangeListener } from "../../node/index.ts";
 import { Invalidation, type Tracker } from "./tracker.ts";
 
@@ -50,7 +51,7 @@ export class PrefixTable {
     return false;
   }
 
-  /** Sends each tracker one message with all of its keys. Trackers with the same changed prefixes share the message. */
+  /** Sends each tracker one message with all of its keys. Trackers with the same changed prefixes and databases share the message. */
   *invalidate(changes: Changes): Generator<number, void> {
     if (this.items === 0) return;
     /** For each prefix, the indices of its changes. */
@@ -66,7 +67,10 @@ export class PrefixTable {
     const writers = new Set(changes.map(([, writer]) => writer));
     const served = new Set<Tracker>();
     for (const prefix of changed.keys()) {
-      let last: { readonly prefixes: readonly string[]; readonly invalidation: Invalidation } | undefined;
+      const lastOf = new Map<
+        DatabaseSet,
+        { readonly prefixes: readonly string[]; readonly invalidation: Invalidation }
+      >();
       const trackers = [...(this.#trackers.get(prefix.length)?.get(prefix) ?? [])];
       for (const tracker of trackers) {
         if (served.has(tracker) || !tracker.prefixes.has(prefix)) continue;
@@ -74,13 +78,13 @@ export class PrefixTable {
         const prefixes = [...tracker.prefixes].filter((own) => changed.has(own));
         const hasWritten = tracker.writer !== undefined && writers.has(tracker.writer);
         let workBytes = KEY_WORK_BYTES * tracker.prefixes.size;
+        const last = lastOf.get(tracker.databases);
         let invalidation = !hasWritten && areEqual(prefixes, last?.prefixes) ? last?.invalidation : undefined;
         if (invalidation === undefined) {
           const indices = prefixes.flatMap((own) => changed.get(own) as number[]);
-          const keys = keysFor(tracker, changes, indices);
+          invalidation = invalidationFor(tracker, changes, indices);
           workBytes += KEY_WORK_BYTES * indices.length;
-          if (keys.length > 0) invalidation = new Invalidation(keys);
-          if (invalidation !== undefined && !hasWritten) last = { prefixes, invalidation };
+          if (invalidation !== undefined && !hasWritten) lastOf.set(tracker.databases, { prefixes, invalidation });
         }
         if (invalidation !== undefined) tracker.send(invalidation);
         yield workBytes + (invalidation?.workBytes ?? 0);
@@ -92,12 +96,15 @@ export class PrefixTable {
 const areEqual = (one: readonly string[], other: readonly string[] | undefined): boolean =>
   one.length === other?.length && one.every((prefix, at) => prefix === other[at]);
 
-/** Returns the keys of these changes in their order, except for those that the tracker ignores. */
-function keysFor(tracker: Tracker, changes: Changes, indices: number[]): string[] {
+/** Names the keys of these changes in their order, except for those that the tracker ignores or may not know of. */
+function invalidationFor(tracker: Tracker, changes: Changes, indices: number[]): Invalidation | undefined {
+  const { databases: allowed } = tracker;
   const keys: string[] = [];
   for (const index of indices.sort((one, other) => one - other)) {
-    const [key, writer] = changes[index] as Changes[number];
-    if (!tracker.ignores(writer) && keys.at(-1) !== key) keys.push(key);
+    const [key, writer, databases] = changes[index] as Changes[number];
+    // A key whose database is unknown can neither be named nor be left out.
+    if (databases === undefined && allowed !== EVERY_DATABASE) return new Invalidation();
+    if (((databases ?? allowed) & allowed) !== 0 && !tracker.ignores(writer) && keys.at(-1) !== key) keys.push(key);
   }
-  return keys;
+  return keys.length === 0 ? undefined : new Invalidation(keys);
 }

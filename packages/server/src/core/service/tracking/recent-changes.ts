@@ -1,5 +1,5 @@
-import { counterStart, mapKeyOf } from "../../base/index.ts";
-import { NO_WRITER, type WriterId } from "../../execution/state-machine/index.ts";
+import { counterStart, type DatabaseSet, EVERY_DATABASE, mapKeyOf } from "../../base/index.ts";
+import type { WriterId } from "../../execution/state-machine/index.ts";
 import type { Tracker } from "./tracker.ts";
 
 /** The memory of each of the two maps. A read that outlasts the older map is invalidated in any case. */
@@ -12,6 +12,8 @@ interface Change {
   readonly writer: WriterId;
   /** The last change that `writer` has not made, or 0 if none is known. */
   readonly otherNumber: number;
+  /** The databases of this change and of the earlier ones that are remembered. */
+  readonly databases: DatabaseSet;
 }
 
 /**
@@ -34,12 +36,17 @@ export class RecentChanges {
   #olderUntil = 0;
   #newerBytes = 0;
 
-  add(key: string, writer: WriterId): void {
+  add(key: string, writer: WriterId, databases: DatabaseSet = EVERY_DATABASE): void {
     const name = mapKeyOf(key);
-    const last = writer === NO_WRITER ? undefined : this.#lastOf(name);
+    const last = this.#lastOf(name);
     const otherNumber = last?.writer === writer ? last.otherNumber : (last?.number ?? 0);
     this.changeCount += 1;
-    this.#newer.set(name, { number: this.changeCount, writer, otherNumber });
+    this.#newer.set(name, {
+      number: this.changeCount,
+      writer,
+      otherNumber,
+      databases: databases | (last?.databases ?? 0),
+    });
     this.#newerBytes += ENTRY_BYTES + key.length + writer.length;
     if (this.#newerBytes <= MAP_BYTES_MAX) return;
     this.#unknownUntil = Math.max(this.#unknownUntil, this.#olderUntil);
@@ -58,10 +65,16 @@ export class RecentChanges {
   }
 
   /** Whether the key may have changed after change number `since`. The changes that `author` has made do not count. */
-  hasChanged(key: string, since: number, author?: Pick<Tracker, "ignores">): boolean {
+  hasChanged(
+    key: string,
+    since: number,
+    author?: Pick<Tracker, "ignores">,
+    databases: DatabaseSet = EVERY_DATABASE,
+  ): boolean {
     if (this.#unknownUntil > since) return true;
     const last = this.#lastOf(mapKeyOf(key));
-    return last !== undefined && (author?.ignores(last.writer) === true ? last.otherNumber : last.number) > since;
+    if (last === undefined || (last.databases & databases) === 0) return false;
+    return (author?.ignores(last.writer) === true ? last.otherNumber : last.number) > since;
   }
 
   #lastOf(name: string): Change | undefined {

@@ -1,4 +1,5 @@
-import { keyOfMapKey, latin1Bytes } from "../../base/index.ts";
+import { type DatabaseSet, keyOfMapKey, latin1Bytes } from "../../base/index.ts";
+import { databasesOf } from "../../execution/acl/index.ts";
 import {
   array,
   bulk,
@@ -90,6 +91,8 @@ export class Tracker {
   /** With NOLOOP, the id that the client's writes carry. The client is not told of changes with this id. */
   writer: WriterId | undefined;
   #hasCaching = false;
+  /** The databases that the client's users could access when it sent its tracked commands. */
+  #readDatabases: DatabaseSet = 0;
 
   constructor(client: TrackingClient, options: TrackingOptions) {
     this.client = client;
@@ -107,6 +110,22 @@ export class Tracker {
   get tracksCommand(): boolean {
     const { mode } = this.options;
     return mode === "optin" ? this.#hasCaching : mode !== "optout" || !this.#hasCaching;
+  }
+
+  /** Call this when a tracked command is sent. */
+  beginRead(): void {
+    this.readsInFlight += 1;
+    this.#readDatabases |= databasesOf(this.client.user);
+  }
+
+  /** The client is told only of changes in these databases, because the others' key names belong to other users. */
+  get databases(): DatabaseSet {
+    return this.options.mode === "bcast" ? databasesOf(this.client.user) : this.#readDatabases;
+  }
+
+  /** Call this when the user has gained or lost databases. With BCAST, the client's cache of those is not kept current. */
+  onOtherDatabases(): void {
+    if (this.options.mode === "bcast") this.invalidate();
   }
 
   ignores(writer: WriterId): boolean {

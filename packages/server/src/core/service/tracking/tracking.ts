@@ -1,4 +1,4 @@
-import { coverageProbe, keyOfMapKey, latin1 } from "../../base/index.ts";
+import { coverageProbe, type DatabaseSet, keyOfMapKey, latin1 } from "../../base/index.ts";
 import { SlicedTasks, type Task } from "../../execution/admission/index.ts";
 import { isExec, isWrite, type Reply, scriptCallsOf, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
@@ -151,7 +151,7 @@ export class Tracking implements ChangeListener {
     const isCacheable = tracker.tracksCommand && (isOwnWrite || mayReadKeys(command.spec));
     if (!isCacheable && writer === undefined) return undefined;
     const { changeCount } = this.#recent;
-    tracker.readsInFlight += 1;
+    tracker.beginRead();
     this.#readsInFlight += 1;
     const replied = (reply: Reply): void => {
       if (!this.#trackers.has(tracker)) return;
@@ -198,7 +198,7 @@ export class Tracking implements ChangeListener {
     const track = (bytes: Uint8Array, author?: Tracker): void => {
       const key = latin1(bytes);
       if (!this.#concerns(tracker, key)) return;
-      if (this.mayBeOutdated(bytes, key, since, author)) outdated.add(key);
+      if (this.mayBeOutdated(bytes, key, since, author, tracker.databases)) outdated.add(key);
       else if (isCacheable && tracker.options.mode !== "bcast") this.#keys.add(tracker, key);
     };
     for (const bytes of read.keys) track(bytes);
@@ -214,10 +214,11 @@ export class Tracking implements ChangeListener {
    * Whether a reply may be outdated, because the key has changed since the read began, or because its leader reports no
    * changes. `key` is `bytes` as latin1. For the reply to a write, `author` is the client that sent the write.
    */
-  mayBeOutdated(bytes: Uint8Array, key: string, since: number, author?: Tracker): boolean {
+  mayBeOutdated(bytes: Uint8Array, key: string, since: number, author?: Tracker, databases?: DatabaseSet): boolean {
     const { keyChanges } = this.#deps.node;
     return (
-      this.#recent.hasChanged(key, since, author) || !(keyChanges.coversAll || keyChanges.covers(slotOfKey(bytes)))
+      this.#recent.hasChanged(key, since, author, databases) ||
+      !(keyChanges.coversAll || keyChanges.covers(slotOfKey(bytes)))
     );
   }
 
@@ -236,7 +237,7 @@ export class Tracking implements ChangeListener {
   }
 
   changed(keys: Changes): void {
-    if (this.#readsInFlight > 0) for (const [key, writer] of keys) this.#recent.add(key, writer);
+    if (this.#readsInFlight > 0) for (const [key, writer, databases] of keys) this.#recent.add(key, writer, databases);
     if (this.#waitingBytes > WAITING_CHANGES_BYTES_MAX) {
       // The task that waits for these changes stays, and finds none of them.
       this.#waitingChanges = [[]];
@@ -251,8 +252,8 @@ export class Tracking implements ChangeListener {
     const changes = this.#waitingChanges.flat();
     this.#waitingChanges = [];
     this.#waitingBytes = 0;
-    for (const [key, writer] of changes) {
-      if (this.#keys.has(key)) yield* this.#keys.invalidate(key, writer);
+    for (const [key, writer, databases] of changes) {
+      if (this.#keys.has(key)) yield* this.#keys.invalidate(key, writer, databases);
       else yield KEY_WORK_BYTES;
     }
     yield* this.prefixes.invalidate(changes);

@@ -51,6 +51,11 @@ export class Databases {
     return this.#numbers[database] as number;
   }
 
+  /** Returns the clients' number for the database of a physical slot. */
+  logicalNumberOf(slot: Slot): number {
+    return this.#swapped ? this.#numbers.indexOf(databaseOf(slot)) : databaseOf(slot);
+  }
+
   /** Returns the same hash slot in the physical database that holds the logical `database`. */
   slotIn(database: number, slot: Slot): Slot {
     return withDatabaseNumber(this.physicalNumberOf(database), slot);

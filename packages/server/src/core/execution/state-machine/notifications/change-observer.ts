@@ -12,8 +12,8 @@ export const NO_WRITER: WriterId = "";
  * may be told of a change that then does not happen.
  */
 export interface ChangeObserver {
-  /** The key is valid only during the call. */
-  changed(key: Uint8Array, writer: WriterId): void;
+  /** `database` is the clients' number for it. The key is valid only during the call. */
+  changed(database: number, key: Uint8Array, writer: WriterId): void;
   /** Any key may have changed, for example because a database was cleared or swapped. */
   allChanged(): void;
 }

@@ -1,4 +1,4 @@
-import { type GroupId, type Level, rulesAt, type Slot } from "../../../base/index.ts";
+import { databaseOf, type GroupId, type Level, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   ABORTED,
   abortCommand,
@@ -124,7 +124,10 @@ export class KeyNotifier {
     const { observer } = this;
     if (observer === undefined) return;
     if (clearedDatabases.length + swaps.length > 0) observer.allChanged();
-    for (const [at, { key }] of rows.entries()) observer.changed(key, writers?.[at] ?? NO_WRITER);
+    // After a swap, a row's database has another number, so its key would be named to the wrong users.
+    if (swaps.length > 0) return;
+    for (const [at, { slot, key }] of rows.entries())
+      observer.changed(databaseOf(slot), key, writers?.[at] ?? NO_WRITER);
   }
 
   /** Sends the keyspace notifications of a cross-shard batch. */

@@ -267,7 +267,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   protected reportTemporaryKey(slot: Slot, key: Uint8Array): void {
     this.history?.stored(slot, key);
     this.keyspace.observer?.temporary?.(slot, key);
-    this.notifier.observer?.changed(key, this.notifier.writer);
+    this.notifier.observer?.changed(this.#databases.logicalNumberOf(slot), key, this.notifier.writer);
   }
 
   /**
@@ -312,7 +312,11 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     if (this.#isApplyingRemoteChanges) return;
     // With CLIENT TRACKING NOLOOP, a client gets no invalidation for its own write. But the write may replace an
     // expired value, and the client must hear of that expiry. So a command that has seen an expiry names no writer.
-    this.notifier.observer?.changed(key, this.hasSeenExpiry ? NO_WRITER : this.notifier.writer);
+    this.notifier.observer?.changed(
+      this.#databases.logicalNumberOf(slot),
+      key,
+      this.hasSeenExpiry ? NO_WRITER : this.notifier.writer,
+    );
   }
 
   /**

@@ -1,7 +1,9 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { utf8Bytes } from "../../../base/index.ts";
 import { commandsOf, denialOf, parseUser } from "../../../execution/acl/index.ts";
 import { arityFits } from "../../../execution/commands/index.ts";
+import { NO_WRITER } from "../../../execution/state-machine/index.ts";
+import { DeliveryBacklog } from "../../pubsub/index.ts";
 import type { FakeClient } from "../testing/fake-client.ts";
 import { world } from "../testing/world.ts";
 import { concernsKeys } from "./database.ts";
@@ -120,16 +122,61 @@ test("the channels of other databases' notifications cannot be used, heard or li
   expect(ask(client, "PUBSUB CHANNELS")).toEqual(["news"]);
 });
 
-test("tracking in the mode BCAST needs all databases", () => {
-  const { admin, client, node } = opened();
-  expect(ask(client, "CLIENT TRACKING ON NOLOOP BCAST")).toBe(DENIED);
-  expect(ask(client, "CLIENT TRACKING ON")).toBe("OK");
-  ask(client, "CLIENT TRACKING OFF");
-  ask(admin, "ACL SETUSER b alldbs");
-  expect(ask(client, "CLIENT TRACKING ON BCAST")).toBe("OK");
+test("a notification for many subscribers goes through the backlog, and reaches only its database's users", () => {
+  const { admin, client, another, node } = opened();
+  const others = Array.from({ length: 100 }, () => another());
+  for (const each of [client, ...others]) ask(each, "PSUBSCRIBE *");
+  const sent = vi.spyOn(DeliveryBacklog.prototype, "add");
+  const channels = ["__keyevent@1__:del", "__keyevent@0__:del", "news", "__keyevent@2__:del", "__keyevent@1__:set"];
+  admin.pipeline(...channels.map((channel) => ["PUBLISH", channel, "k"]));
+  expect(sent).toHaveBeenCalledTimes(channels.length);
+  sent.mockRestore();
+  node.iterate();
+  const heard = (each: FakeClient) => (each.take() as string[][]).map((message) => message.at(-2));
+  expect(heard(client)).toEqual(channels.filter((channel) => !channel.includes("@0")));
+  for (const each of others) expect(heard(each)).toEqual(channels);
+});
+
+const invalidation = (keys: string[] | null) => [">", "invalidate", keys];
+
+test("tracking in the mode BCAST names only the keys of the user's databases", () => {
+  const { admin, client, another, node } = opened();
+  const everything = another();
+  ask(everything, "HELLO 3");
+  for (const each of [everything, client]) expect(ask(each, "CLIENT TRACKING ON BCAST")).toBe("OK");
+  node.keyChanges.listener?.changed([
+    ["secret", NO_WRITER, 0b001],
+    ["own", NO_WRITER, 0b100],
+    ["both", NO_WRITER, 0b011],
+  ]);
+  node.iterate();
+  expect(client.take()).toEqual([invalidation(["own", "both"])]);
+  expect(everything.take()).toEqual([invalidation(["secret", "own", "both"])]);
+  node.keyChanges.listener?.changed([["of an unknown database", NO_WRITER]]);
+  node.iterate();
+  expect(client.take()).toEqual([invalidation(null)]);
   ask(admin, "ACL SETUSER b db=1");
   node.iterate();
-  expect(client.closed || client.destroyed).toBe(true);
+  expect(client.take()).toEqual([invalidation(null)]);
+});
+
+test("a tracked key is not invalidated by a key of that name in another user's database", () => {
+  const { admin, client, node } = opened();
+  const change = (databases: number) => {
+    node.keyChanges.listener?.changed([["k", NO_WRITER, databases]]);
+    node.answerAll();
+    node.iterate();
+    return client.take();
+  };
+  for (const line of ["SELECT 1", "CLIENT TRACKING ON"]) ask(client, line);
+  node.manual = true;
+  client.send("GET", "k");
+  expect(change(0b01)).toEqual([null]);
+  node.manual = false;
+  expect(change(0b01)).toEqual([]);
+  // The client still caches what it has read before it lost the database.
+  ask(admin, "ACL SETUSER b db=2");
+  expect(change(0b10)).toEqual([invalidation(["k"])]);
 });
 
 test("a user can be allowed to add keyspace notifications, and nothing else", () => {
