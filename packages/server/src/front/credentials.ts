@@ -97,6 +97,12 @@ function userOf(access: Access, { authorization, protocol }: Requester): User | 
   return credentials && access.authenticate(credentials.name, credentials.password);
 }
 
+/** Returns the hash of the header's password, as a user's rules store it. */
+export function passwordHashIn(authorization: string | undefined, { secrets }: Access): string | undefined {
+  const credentials = authorization === undefined ? undefined : credentialsIn(authorization);
+  return credentials && secrets.sha256Hex(credentials.password);
+}
+
 /** Returns undefined if the header is malformed. */
 function credentialsIn(authorization: string): { readonly name: Buffer; readonly password: Buffer } | undefined {
   const decoded = Buffer.from(BASIC.exec(authorization)?.[1] ?? "", "base64");

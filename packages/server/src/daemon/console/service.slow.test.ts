@@ -154,6 +154,15 @@ test("from another host, a user that loses its password is disconnected", async 
   await once(socket, "close");
 });
 
+test("the removal of a password closes only the WebSockets that have used it", async () => {
+  const { tunnel, admin } = await start(["alice on >old >new +@all"]);
+  const [old, current] = [await tunnel({}, "alice:old"), await tunnel({}, "alice:new")];
+  admin.ask("ACL", "SETUSER", "alice", "<old");
+  expect(admin.ask("CLIENT", "KILL", "PASSWORD", "REMOVED")).toBe(1);
+  await once(old.socket, "close");
+  expect(await current.call("PING")).toBe("+PONG");
+});
+
 test("with a password set, every request needs it, and a wrong one is logged", async () => {
   const { ask, statuses, tunnel, admin } = await start(["default resetpass >secret"], "yes");
   expect(await statuses(ROUTES)).toEqual(all(ROUTES, 401));

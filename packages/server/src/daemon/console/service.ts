@@ -13,7 +13,7 @@ import {
   type Topic,
 } from "../../core/service/console/index.ts";
 import { EVENT_KINDS, isEventKind } from "../../core/service/event-log/index.ts";
-import { userFor } from "../../front/credentials.ts";
+import { passwordHashIn, userFor } from "../../front/credentials.ts";
 import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
 import { type EventService } from "../event-log/index.ts";
 import type {
@@ -91,7 +91,8 @@ export class NodeConsole implements ConsoleService {
   admitToCommands(request: ConsoleRequest): Refused | Admitted {
     const user = this.#admit(request, HELLO, "data");
     if (user instanceof Refused) return user;
-    return { user, needsPassword: this.#policy.needsPassword(request), isRemote: !isOnThisHost(request) };
+    const passwordHash = passwordHashIn(request.authorization, this.#connections.access);
+    return { user, passwordHash, needsPassword: this.#policy.needsPassword(request), isRemote: !isOnThisHost(request) };
   }
 
   async answer(request: ConsoleRequest, route: string, query: URLSearchParams): Promise<unknown> {

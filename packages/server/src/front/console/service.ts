@@ -23,6 +23,7 @@ export class Refused {
 /** The initial state of a WebSocket's connection. `Client` and `ClientSocket` explain the fields. */
 export interface Admitted {
   readonly user: User;
+  readonly passwordHash: string | undefined;
   readonly needsPassword: boolean;
   readonly isRemote: boolean;
 }

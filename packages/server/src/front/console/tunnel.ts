@@ -70,6 +70,7 @@ export class Tunnels {
     connection.knowsSherd = true;
     connection.needsPassword = admitted.needsPassword;
     connection.user = admitted.user;
+    connection.passwordHash = admitted.passwordHash;
     client.onDrain = () => connection.onDrain();
     // The socket's chunks are counted, because one chunk can hold many small messages.
     socket.on("data", ({ length }: Buffer) => this.#throttle.countInput(client, length));
