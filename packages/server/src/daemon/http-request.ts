@@ -13,6 +13,8 @@ export interface HttpRequest {
   readonly tls?: SecureContextOptions | undefined;
   /** The timeout for the whole exchange. */
   readonly timeoutMs: number;
+  /** A shorter timeout for the TCP connection alone. */
+  readonly connectMsMax?: number | undefined;
   readonly replyBytesMax: number;
 }
 
@@ -24,7 +26,7 @@ export interface HttpReply {
 
 /** Sends one request on a new connection, without retries. `fetch` is not used because it takes no custom CAs. */
 export async function sendHttpRequest(asked: HttpRequest): Promise<HttpReply> {
-  const { post, tls, timeoutMs, replyBytesMax, ...address } = asked;
+  const { post, tls, timeoutMs, connectMsMax, replyBytesMax, ...address } = asked;
   const signal = AbortSignal.timeout(timeoutMs);
   const options = { ...address, method: post === undefined ? "GET" : "POST", agent: false, signal, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -34,6 +36,13 @@ export async function sendHttpRequest(asked: HttpRequest): Promise<HttpReply> {
       const text = error.name === "AbortError" ? `no reply within ${timeoutMs} ms` : tlsFailureText(error);
       reject(new Error(text === "" ? error.code : text, { cause: error }));
     });
+    if (connectMsMax !== undefined) {
+      const giveUp = (): void => {
+        if (sent.socket?.connecting === true) sent.destroy(new Error(`no connection within ${connectMsMax} ms`));
+      };
+      // After a stall of this process, the immediate lets it first see a connection that has been made meanwhile.
+      setTimeout(() => setImmediate(giveUp), connectMsMax).unref();
+    }
     sent.end(post);
   });
   const parts: Buffer[] = [];

@@ -1,6 +1,7 @@
+import dns from "node:dns";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { type ClusterId, clusterId, groupId, index, type NodeId, term } from "../../core/base/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
@@ -103,6 +104,26 @@ test("every node in the first node's map is queried", async () => {
   const status = await askCluster("127.0.0.1", ports[1] as number);
   expect(status.ok).toBe(true);
   expect(status.nodes.map((node) => node.state)).toEqual(["ready", "ready", "ready"]);
+});
+
+test("a host that its peer cannot reach, and that accepts no connection, is given up early", async () => {
+  const answer = () => ({
+    ...statusOf(map, first),
+    peers: others.map((node) => ({ node, up: false })),
+    map: clusterMapToJson(map),
+  });
+  const port = await serve(answer);
+  const plan = bootstrapPlan(fileWith([port, port + 1, port + 2]));
+  const [first, ...others] = [...plan.nodes.keys()] as [NodeId, ...NodeId[]];
+  const nodes = [...plan.nodes.values()].map((node) =>
+    node.id === first ? node : { ...node, addresses: { ...node.addresses, host: "localhost" } },
+  );
+  const map: ClusterMap = { ...plan, nodes: new Map(nodes.map((node) => [node.id, node])) };
+  // A lookup that never ends leaves the socket connecting, as a dead host does.
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(() => {});
+  onTestFinished(() => lookup.mockRestore());
+  const status = await askCluster("127.0.0.1", port);
+  expect(status.nodes[1]?.problems[0]?.text).toBe("does not answer: no connection within 500 ms");
 });
 
 test("the newest map counts, whichever node is asked first", async () => {

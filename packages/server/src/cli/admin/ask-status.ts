@@ -121,7 +121,14 @@ export interface AskOptions {
 interface StatusRequest extends AskOptions {
   /** The node is to fetch this peer's status, instead of reporting its own. */
   readonly peer?: NodeId;
+  readonly connectMsMax?: number | undefined;
 }
+
+/**
+ * The host of a node that its peer cannot reach has this long to accept a connection, which exceeds a round trip between
+ * continents. A host that accepts it gets the whole timeout, because its node may be slow or only cut off from its peers.
+ */
+const SUSPECT_CONNECT_MS = 500;
 
 /**
  * Fetches the status of the node at `host:httpPort`, and then of every node in its map. The summary uses the newest map
@@ -136,7 +143,8 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
     const others = [...known.nodes.values()].filter(({ id }) => !replies.has(id) && !noReplyReasons.has(id));
     await Promise.all(
       others.map(async ({ id, addresses }) => {
-        const reply = await askNode(addresses.host, addresses.httpPort, options, known);
+        const connectMsMax = first.peers.some(({ node, up }) => node === id && !up) ? SUSPECT_CONNECT_MS : undefined;
+        const reply = await askNode(addresses.host, addresses.httpPort, { ...options, connectMsMax }, known);
         if (reply instanceof Error) noReplyReasons.set(id, reply.message);
         else if (reply.id === id && isSameCluster(reply, first)) replies.set(id, reply);
         else
@@ -227,14 +235,14 @@ const NOT_ADMITTED: Readonly<Record<number, string>> = {
 async function get(
   host: string,
   port: number,
-  { tls, authorization, withUsage, peer }: StatusRequest,
+  { tls, authorization, withUsage, peer, connectMsMax }: StatusRequest,
   known?: ClusterMap,
 ): Promise<string> {
   const headers = {
     ...(authorization !== undefined && { authorization }),
     ...(known !== undefined && { [KNOWN_MAP_HEADER]: mapTagOf(known) }),
   };
-  const limits = { timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
+  const limits = { timeoutMs: STATUS_TIMEOUT_MS, connectMsMax, replyBytesMax: STATUS_BYTES_MAX };
   const ownPath = withUsage === true ? "/status?usage" : "/status";
   const path = peer === undefined ? ownPath : `/status?peer=${peer}`;
   const { status, text, headers: replied } = await sendHttpRequest({ host, port, path, headers, tls, ...limits });
