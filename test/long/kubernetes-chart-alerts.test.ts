@@ -23,6 +23,7 @@ const GROWING = `0+100x${MINUTES}`;
 const LEADER = 'sherd_raft_role{shard="1",role="leader"}';
 const LINK = 'sherd_peer_up{peer="b"}';
 const EXPIRY = 'sherd_tls_certificate_expiry_timestamp_seconds{ports="clients"}';
+const WAITING = 'sherd_archivers{state="waiting"}';
 const SYNCS = (le: string): string => `sherd_log_sync_duration_seconds_bucket{le="${le}"}`;
 
 /** The series of a healthy cluster's node `a`. Its node `b` leads the shard 2. */
@@ -38,6 +39,8 @@ const HEALTHY: Series = {
   sherd_data_size_bytes: 1,
   sherd_last_backup_age_seconds: 60,
   sherd_archive_restorable_timestamp_seconds: `0+60x${MINUTES}`,
+  // The only archiver has waited after a crash.
+  [WAITING]: "0 1 0 0 0",
   sherd_standby_lag_seconds: 1,
   sherd_replica_mismatches: 0,
   sherd_replica_check_age_seconds: 60,
@@ -95,6 +98,7 @@ const FAULTS: Readonly<Record<string, readonly [a: Series, b?: Series]>> = {
   SherdBackupOld: [{ sherd_last_backup_age_seconds: 1e6 }],
   SherdBackupMissing: [{ sherd_last_backup_age_seconds: null }],
   SherdArchiveBehind: [{ sherd_archive_restorable_timestamp_seconds: -1000 }],
+  SherdArchiverAlone: [{ [WAITING]: "1 0 0 0 0" }],
   SherdStandbyBehind: [{ sherd_standby_lag_seconds: 600 }],
   SherdReplicaMismatch: [{ sherd_replica_mismatches: 1 }],
   SherdReplicaCheckOld: [{ sherd_replica_check_age_seconds: 1e6 }],

@@ -295,6 +295,21 @@ groups:
         annotations:
           summary: The continuous backup of {{ $labels.sherd_cluster }} is more than 5 minutes behind
           description: Read the output of `sherd backup --follow`. It may have stopped, or may still be copying a base. If it was ended on purpose, send SHERD.ARCHIVE FORGET.
+      # A single archiver also waits for some seconds after a crash, so only a wait of 3 minutes shows a second one.
+      - alert: SherdArchiverAlone
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster) (
+            sherd_archivers{state="waiting"}
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) == 0
+          and on (sherd_cluster)
+          max_over_time(min_over_time(sherd_archivers{state="waiting"}[3m])[7d:3m])
+          * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: No second archiver of {{ $labels.sherd_cluster }} can take over
+          description: An archiver has stopped, or may not write to the destination. See `journalctl --unit sherd-archive` on both hosts. If you have removed one on purpose, the alert ends after a week.
       - alert: SherdStandbyBehind
         expr: >-
           min by (job, namespace, cluster, sherd_cluster) (

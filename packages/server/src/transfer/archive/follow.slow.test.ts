@@ -227,6 +227,17 @@ test("of two archivers one stands by, and takes over", async () => {
   await expectIntact();
 });
 
+test("a second archiver that may not write never counts as waiting, and ends", async () => {
+  start();
+  await archived();
+  const onStore: Hook = (call) => {
+    if (call === "checkWrites") throw new SherdError("SHERD_STORAGE_REFUSED", "It may only read.");
+  };
+  const options = { keepMs: 1e9, users: false, intervalMs: 30, signal: AbortSignal.timeout(2_000), notify() {} };
+  await expect(follow(memoryStore(objects, onStore), cluster.connect(), options)).rejects.toThrow("It may only read.");
+  expect(cluster.waiting.size).toBe(0);
+});
+
 test("after a gap, the old timeline stays until the new one has a base and the window has passed", async () => {
   start();
   await archived();

@@ -8,6 +8,8 @@ import type { ArchivedCluster } from "./types.ts";
 export const STANDBY_INTERVALS = 10;
 /** The nodes forget a waiting archiver after 10 s. */
 const ANNOUNCEMENT_INTERVALS = 3;
+/** The permission to write is tested once in this many looks, which is once a minute. */
+const WRITE_CHECK_LOOKS = 6;
 
 async function lookAt(objects: ObjectStore): Promise<{ readonly progress: string; readonly isStopped: boolean }> {
   const { header, isStopped = false } = (await (await Timeline.allIn(objects)).at(-1)?.end()) ?? {};
@@ -15,9 +17,9 @@ async function lookAt(objects: ObjectStore): Promise<{ readonly progress: string
 }
 
 /**
- * Waits until no other process writes to the archive. It compares no clocks, and writes nothing. A wrong guess is safe,
+ * Waits until no other process writes to the archive. It compares no clocks, and changes nothing. A wrong guess is safe,
  * because only one of two archivers can create the next segment. `endsAtStop` also ends the wait if the other has
- * stopped cleanly.
+ * stopped cleanly. While this archiver cannot read or write, it does not tell the nodes that it waits.
  */
 export async function standBy(
   objects: ObjectStore,
@@ -28,7 +30,10 @@ export async function standBy(
   const tasks = new Tasks(options);
   const announce = (isWaiting: boolean) =>
     tasks.once(optional("report to the cluster"), () => cluster.setWaiting(isWaiting));
-  for (let before: string | undefined; ; ) {
+  let before: string | undefined;
+  for (let looks = 0; ; looks += 1) {
+    if (looks % WRITE_CHECK_LOOKS === 0)
+      await tasks.retry(essential("write to the archive"), () => objects.checkWrites());
     const { progress, isStopped } = await tasks.retry(essential("read the archive"), () => lookAt(objects));
     if (progress === before || (isStopped && endsAtStop)) break;
     if (before !== undefined) options.failures.hasWorked = true;

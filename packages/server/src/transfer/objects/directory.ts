@@ -84,6 +84,10 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
+  checkWrites(): Promise<void> {
+    return this.#naming(`${UNFINISHED}/check`, (path) => this.#write(path, new Uint8Array(0), () => Promise.resolve()));
+  }
+
   async *list(folder: string, after = ""): AsyncGenerator<ObjectInfo> {
     const names = (await this.#entries(folder)).map((entry) => folder + entry.name);
     for (const name of names.filter((one) => one > after).sort()) {

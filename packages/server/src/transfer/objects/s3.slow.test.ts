@@ -112,6 +112,12 @@ test("a store without conditional writes is refused before the object is written
   }
 });
 
+test("each check of the permission to write asks the store", async () => {
+  const { store } = await serve([exists, fail(403, "AccessDenied")]);
+  await store.checkWrites();
+  await expect(store.checkWrites()).rejects.toThrow(/SHERD_STORAGE_REFUSED.*AccessDenied/);
+});
+
 test("a conditional write succeeds after a conflict and a lost reply", async () => {
   const { store } = await serve([exists, fail(409, "ConditionalRequestConflict"), reset, exists, ok("x")]);
   expect(await store.create("k", X)).toBe(true);

@@ -92,7 +92,7 @@ export class S3Store implements ObjectStore {
   }
 
   async create(name: string, content: Uint8Array): Promise<boolean> {
-    await this.#mustHaveConditionalWrites();
+    if (!this.#hasConditionalWrites) await this.checkWrites();
     if (await this.#putIfAbsent(name, content)) return true;
     // The object may be from an earlier attempt whose reply was lost.
     const found = await this.get(name, content.length + 1);
@@ -148,8 +148,8 @@ export class S3Store implements ObjectStore {
     return new SherdError("SHERD_STORAGE_REFUSED", `The store of ${this.locationOf()} ${what}.`, { advice });
   }
 
-  async #mustHaveConditionalWrites(): Promise<void> {
-    if (this.#hasConditionalWrites) return;
+  /** A store checks the permission before the condition, so the object need not be replaced. */
+  async checkWrites(): Promise<void> {
     const write = () => this.#putIfAbsent(WRITE_CHECK, Buffer.from("sherd checks conditional writes here.\n"));
     if ((await write()) && (await write()))
       throw this.#unsuitable("ignores If-None-Match, so two writers could overwrite each other's objects");

@@ -24,6 +24,8 @@ export interface ObjectStore {
   put(name: string, content: Uint8Array | AsyncIterable<Uint8Array>): Promise<void>;
   /** Creates an object. Returns false, and changes nothing, if it exists with other content. */
   create(name: string, content: Uint8Array): Promise<boolean>;
+  /** Throws if `create` would be refused. It changes no object that a listing shows. */
+  checkWrites(): Promise<void>;
   /** Lists the objects directly in a folder ("" or a name that ends in `/`) in ascending order, after the name `after`. */
   list(folder: string, after?: string): AsyncIterable<ObjectInfo>;
   /**

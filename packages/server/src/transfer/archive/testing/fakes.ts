@@ -35,6 +35,7 @@ export function memoryStore(objects: Map<string, Uint8Array>, hook?: Hook): Obje
       await step(`changed ${name}`);
       return Buffer.compare(found, content) === 0;
     },
+    checkWrites: () => step("checkWrites"),
     async *list(folder) {
       await step("list");
       for (const name of below(folder))

@@ -16,6 +16,12 @@ async function* inPieces(bytes: Buffer, failure?: Error): AsyncGenerator<Buffer>
 
 /** Defines the tests that every store must pass. `open` returns an empty store. */
 export function testObjectStore(open: () => Promise<ObjectStore>, sizes: readonly number[]): void {
+  test("a check of the permission to write leaves nothing in the listings", async () => {
+    const store = await open();
+    await store.checkWrites();
+    expect([await namesIn(store, ""), await store.folders("")]).toEqual([[], []]);
+  });
+
   test.for(sizes)("an object of %i bytes is read back, and a failed write leaves it unchanged", async (size) => {
     const [store, name, bytes] = [await open(), "a b/ü+%41&?#.x", randomBytes(size)];
     expect(await store.get(name)).toBeUndefined();
