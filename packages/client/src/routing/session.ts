@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { SESSION_WINDOW } from "../limits.ts";
 
 /**
@@ -9,7 +10,9 @@ const BASE_MAX = 2 ** 50;
 /** When slots move to another shard, the server copies only the sessions with at least this base. */
 const BASE_MIN = 2 ** 32;
 
-export const randomBase = (): number => BASE_MIN + Math.floor(Math.random() * (BASE_MAX - BASE_MIN));
+/** The base must be unpredictable, because any user who knows it can use the session. */
+export const randomBase = (): number =>
+  BASE_MIN + Number(randomBytes(8).readBigUInt64LE() % BigInt(BASE_MAX - BASE_MIN));
 
 /**
  * Allocates the sequence numbers by which a shard deduplicates this client's writes. The numbers in use form a sliding
