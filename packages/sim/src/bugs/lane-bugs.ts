@@ -6,7 +6,7 @@ import { RedisProxy } from "sherd/core/proxy";
 import { LaneAccess, Upstream } from "sherd/core/proxy/client";
 import { Attempts, type Caller, RoundParts, RoundPlan } from "sherd/core/proxy/jobs";
 import { Lane, type LaneIdentity, Lanes } from "sherd/core/proxy/lanes";
-import { Site } from "sherd/core/proxy/sites";
+import { Inquiry, Site } from "sherd/core/proxy/sites";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { LANES } from "../proxy/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -149,6 +149,18 @@ const staged = withProfile(LANES, [
     name: "lane-loss-leaves-no-doubt",
     what: "a write that got no reply on its lane is repeated under a new sequence number",
     make: lostWriteNotInDoubt,
+    breaks: "a write through a proxy takes effect once",
+  },
+  {
+    name: "removed-password-hides-write",
+    what: "after a client's password was removed, the proxy takes its write in doubt for cancelled",
+    make: () =>
+      patched(Inquiry, () => ({
+        onReply() {
+          this.outcome = "cancelled";
+          return true;
+        },
+      })),
     breaks: "a write through a proxy takes effect once",
   },
   {

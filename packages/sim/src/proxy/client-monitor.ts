@@ -1,4 +1,5 @@
 import { RespReplyParser } from "@sherd/client/protocol";
+import { latin1 } from "sherd/core/base";
 import { type Incident, isHiddenByProxy } from "../excuses/index.ts";
 import { Conversation, type Referee } from "../referee/index.ts";
 import type { SessionUses } from "./session-uses.ts";
@@ -9,6 +10,8 @@ const UNKNOWN_SESSION = /SESSIONUNKNOWN session (\d+) is not open here/;
 /** The workloads that send these commands check that they end. */
 const BLOCKING = /^(b\w*pop|blmove|xread)/;
 
+const LOGIN = /^\*3\r\n\$4\r\nauth\r\n(?:.*\r\n){3}(.*)\r\n/;
+
 /** What the monitor needs to know about the proxy and the run. */
 export interface MonitoredProxy {
   readonly name: string;
@@ -18,6 +21,8 @@ export interface MonitoredProxy {
   hasExpired(sinceMs: number): boolean;
   readonly sessions: SessionUses;
   readonly isShuttingDown: boolean;
+  /** The proxy may close a client that has logged in with one of these. */
+  readonly removedPasswords: ReadonlySet<string>;
 }
 
 /** Watches the bytes between one client and its proxy, and fails the run if the client learns of a fault. */
@@ -31,6 +36,8 @@ export class ClientMonitor {
   #repliedMs = 0;
   #hasFailed = false;
   #hasLeft = false;
+  /** The password of a client whose first command was AUTH with a user name, and "" for any other client. */
+  #password: string | undefined;
 
   constructor(name: string, proxy: MonitoredProxy) {
     this.#name = name;
@@ -44,6 +51,7 @@ export class ClientMonitor {
   }
 
   onInput(bytes: Uint8Array): void {
+    this.#password ??= LOGIN.exec(latin1(bytes))?.[1] ?? "";
     if (this.#conversation.isIdle && !this.#hasFailed) this.#sinceMs = this.#nowMs;
     this.#conversation.onRequests(bytes);
   }
@@ -77,6 +85,7 @@ export class ClientMonitor {
   /** The proxy has closed the connection. */
   onClosed(): void {
     if (this.#hasLeft || (this.#proxy.isShuttingDown && this.#conversation.isIdle)) return;
+    if (this.#password !== undefined && this.#proxy.removedPasswords.has(this.#password)) return;
     this.#require(this.#conversation.onClosed());
   }
 

@@ -5,7 +5,7 @@ import { Referee } from "../referee/index.ts";
  */
 
 import { encodeCommand, RespError, type RespValue } from "@sherd/client/protocol";
-import { concatBytes, hashTagOfSlot, latin1, META_GROUP, nodeId } from "sherd/core/base";
+import { concatBytes, hashTagOfSlot, latin1, META_GROUP, type NodeId, nodeId } from "sherd/core/base";
 import { PROXY_LIMITS } from "sherd/core/proxy";
 import { layoutOf, PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import { Harness } from "../harness.ts";
@@ -53,6 +53,7 @@ function textOf(reply: RespValue): string {
 interface Client {
   readonly connection: LocalConnection;
   readonly replies: string[];
+  readonly state: { isClosed: boolean };
 }
 
 interface Layout {
@@ -99,6 +100,7 @@ class Run extends Harness {
     this.#separateUsers(this.#layout, admin);
     this.#revokeRights(this.#layout, admin);
     this.#refuseRound(this.#layout);
+    for (const lost of ["reply", "request"] as const) this.#removePassword(this.#layout, admin, lost);
     this.#setFirstPassword(this.#layout, admin);
     this.#confineScript(this.#layout, admin);
     this.checkReplicas();
@@ -271,20 +273,47 @@ class Run extends Harness {
     if (reply !== "NOPERM") throw new Violation(OWN_RIGHTS, `${pop.join()} got ${reply}`);
   }
 
+  /** The proxy cannot log in again to repeat the write. As ioredis does, the client resends it if it gets no reply. */
+  #removePassword({ far }: Layout, admin: Client, lost: "reply" | "request"): void {
+    const [proxy, { network }] = [this.#proxy, this.#network];
+    const [user, old, counter] = [`rotated-${lost}`, `old-${lost}`, `${far}rotated-${lost}`];
+    this.#setUp(admin, `acl setuser ${user} on >${old} >new +@all ~*`);
+    const [client, successor] = [this.#connect(`auth ${user} ${old}`), this.#connect(`auth ${user} new`)];
+    this.#repeatUntilOnLanes(client, `set ${counter} 0`);
+    this.#setUp(admin, `acl setuser ${user} <${old}`);
+    proxy.removedPasswords.add(old);
+    const links = this.hosts.map(({ info: { id } }): [NodeId, NodeId] =>
+      lost === "reply" ? [id, proxy.id] : [proxy.id, id],
+    );
+    for (const link of links) network.block(...link);
+    this.#send(client, [`incr ${counter}`]);
+    this.runFor(this.world.random.stream(user).between(DELAY_MS / 2, DELAY_MS));
+    for (const { info } of this.hosts) network.cut(proxy.id, info.id);
+    for (const link of links) network.unblock(...link);
+    this.#expect(ONCE, successor, ["ping"], "PONG");
+    this.waitUntil("the close of a client whose password was removed", () => client.state.isClosed);
+    if (client.replies.length === 0) this.#expect(ONCE, successor, [`incr ${counter}`], "1");
+    else if (client.replies.join() !== "1") throw new Violation(ONCE, `incr ${counter} got ${client.replies.join()}`);
+    this.#expect(ONCE, successor, [`get ${counter}`], "1");
+  }
+
   #newUser(admin: Client, name: string, keys: string): Client {
     this.#setUp(admin, `acl setuser ${name} on >secret +@all ~${keys}`);
     return this.#connect(`auth ${name} secret`);
   }
 
-  /** The proxy's monitor fails the run if the connection is closed. */
+  /** The proxy's monitor fails the run if the connection is closed, unless its password was removed. */
   #connect(setup?: string): Client {
     const replies: string[] = [];
+    const state = { isClosed: false };
     const connection = new LocalConnection(
       this.#proxy,
       (reply) => void replies.push(textOf(reply)),
-      () => {},
+      () => {
+        state.isClosed = true;
+      },
     );
-    const client = { connection, replies };
+    const client = { connection, replies, state };
     if (setup !== undefined) this.#setUp(client, setup);
     return client;
   }

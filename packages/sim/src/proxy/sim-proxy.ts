@@ -38,6 +38,7 @@ export class SimProxy implements HostProxy, MonitoredProxy {
   readonly orderedPipelines: HostProxy["orderedPipelines"];
   readonly sessions: SessionUses;
   isShuttingDown = false;
+  readonly removedPasswords: Set<string> = new Set();
   readonly #settings: Settings;
   #proxy: RedisProxy | undefined;
   /** The monitors of the connected clients. */
