@@ -95,7 +95,7 @@ const mayImport = {
   statistics: ["commands"],
   "event-log": ["env", "commands", "acl", "node"],
   pubsub: ["admission", "commands", "acl", "node", "resp"],
-  tracking: ["admission", "commands", "state-machine", "node", "pubsub"],
+  tracking: ["admission", "commands", "acl", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
   "dispatch/scripts": ["commands"],
   dispatch: ["dispatch/scripts", "commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
