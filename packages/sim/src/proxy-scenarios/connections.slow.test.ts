@@ -118,6 +118,20 @@ test("a caching client is told to drop its cache, and is tracked again", () => {
   expect(client.take(1)).toEqual([">[invalidate [user:1]]"]);
 });
 
+test("a caching client hears only of the keys in its user's database, also after a swap and across shards", () => {
+  const run = new ProxyScenario(new ProxiedSite(3));
+  const admin = run.site.direct();
+  admin.ask("ACL SETUSER app on >pw ~* +@all db=0", "SWAPDB 0 1");
+  run.runFor(500);
+  const client = run.connect();
+  expect(client.ask("HELLO 3 AUTH app pw", "CLIENT TRACKING ON BCAST").at(-1)).toBe("OK");
+  admin.ask("SELECT 1", "SET secret 1", "MSET {a}secret 1 {b}secret 1");
+  admin.ask("SELECT 0", "SET own 1", "MSET {a}own 1 {b}own 1");
+  admin.ask("MULTI", "SWAPDB 0 1", "SELECT 1", "MSET {a}secret 2 {b}secret 2", "EXEC");
+  run.runFor(500);
+  expect(new Set(client.replies.join().match(/(\{.\})?(own|secret)/g))).toEqual(new Set(["own", "{a}own", "{b}own"]));
+});
+
 test("a read whose CLIENT CACHING was lost is followed by an invalidation", () => {
   const { run, site, client } = start();
   client.ask("HELLO 3", "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES");
