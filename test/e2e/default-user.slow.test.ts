@@ -4,7 +4,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { askAt, outputOf, startCommand, urlAt } from "../harness/standby.ts";
 
-test("--users warns if the target keeps or loses a password that the source did not have", async () => {
+test("--users warns if the target keeps a password that the source did not have", async () => {
   const cluster = await TestCluster.start({ nodes: 1, shards: 1 });
   const port = cluster.firstNode.respPort;
   const run = (...args: string[]): Promise<string> => outputOf(startCommand(...args, "--users"));
@@ -21,6 +21,6 @@ test("--users warns if the target keeps or loses a password that the source did 
   const target = ["--url", `redis://:own@${urlAt(port)}`];
   expect(await run("import", withoutDefault, ...target)).toContain("keeps its own user `default`");
   await expect(askAt(port, "PING")).rejects.toThrow("NOAUTH");
-  expect(await run("import", withDefault, ...target)).toContain("without a password");
-  expect(await askAt(port, "PING")).toBe("PONG");
+  expect(await run("import", withDefault, ...target)).toContain("keep the target's passwords");
+  await expect(askAt(port, "PING")).rejects.toThrow("NOAUTH");
 });

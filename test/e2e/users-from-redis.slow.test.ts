@@ -32,7 +32,9 @@ withServers("Valkey's users move to sherd in a file or an export, and from there
 
   await valkey.ask("ACL SAVE");
   expect(readFileSync(aclFile, "utf8")).toContain("alldbs");
-  expect(await sherd("acl", "load", aclFile, "--url", ours.url)).toMatchObject(exits(0, /selectors/));
+  expect(await sherd("acl", "load", aclFile, "--passwords", "replace", "--url", ours.url)).toMatchObject(
+    exits(0, /selectors/),
+  );
   expect(await ours.ask("ACL DELUSER web")).toBe("1");
 
   await valkey.ask("ACL SETUSER zone db=1 +select");

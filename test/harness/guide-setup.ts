@@ -8,7 +8,7 @@ import { FakeHost } from "./fake-host.ts";
 import { blocksOf } from "./production/blocks.ts";
 
 const INSTALL =
-  /^scp -r (\S+) 10\.0\.0\.(\d+): && ssh 10\.0\.0\.\2 '?sudo \w+\/install( --new-cluster)?(?: && rm -r \w+')?(?: && (.*))?$/;
+  /^scp -r (\S+) 10\.0\.0\.(\d+): && ssh 10\.0\.0\.\2 '?sudo \w+\/install( --new-cluster)?(?: && rm [^']+')?(?: && (.*))?$/;
 
 export class GuideSetup {
   readonly #top: string;

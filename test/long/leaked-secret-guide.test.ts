@@ -1,6 +1,6 @@
 /** The commands of docs/guide/leaked-secret.md, on three nodes with TLS, under an application that keeps writing. */
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -58,8 +58,11 @@ describe.runIf(process.platform === "linux")("a secret has leaked", { timeout: 6
 
   /** Runs the page's function to learn what it installs, and does that on the fake hosts. Returns the restarts. */
   async function installAll(line: string | undefined, before?: (name: string) => Promise<void>): Promise<string[]> {
-    const stubs = 'scp() { echo "$2"; }; ssh() { echo "$3"; }; sherd() { :; }';
+    const stubs = `mkdir -p home; scp() { echo "$2"; cp -r "$2" home; }; sherd() { :; }
+      ssh() { shift; (cd home && sh -c "sudo() { test -x \\$1 && echo \\$1; }; $*"); }`;
     const { output } = await shell(`${stubs}\n${BLOCKS[0]?.text}\n${line}`);
+    const left = readdirSync(join(top, "home"), { recursive: true, withFileTypes: true }).filter((one) => one.isFile());
+    expect(left.map(({ name }) => name)).toEqual(["app.env"]);
     const names = [...output.matchAll(/^setup\/(\w+)\n\1\/install$/gm)].map(([, name]) => `${name}`);
     expect(names).toEqual([...NODES, "app"]);
     const restarts: string[] = [];
@@ -144,8 +147,14 @@ describe.runIf(process.platform === "linux")("a secret has leaked", { timeout: 6
     const [first, install1, second, install2, third, install3, finish, ...more] = linesOf("The CA");
     expect(more).toEqual([]);
     await expect.poll(async () => (await operator("sherd status --json")).output, WAIT).toMatch(/"connected": [1-9]/);
-    expect(await type(first)).toContain("Round 1 of 3");
+    // An earlier rotation has reached round 2 on one host when its CA leaks too.
+    await type(first);
     expect(await shell("sherd setup rotate ca --directory leaked")).toMatchObject(exits(1, "leaked is out of date"));
+    await installAll(install1);
+    expect(await type(second)).toContain("Round 2 of 3");
+    expect(await install("setup/a", "a")).toMatchObject({ code: 0 });
+    const unfinished = textOf("setup/operator/ca-rotation/new.pem");
+    expect(await type(first)).toContain("Round 1 of 3");
     const tooEarly = async (name: string): Promise<void> => {
       if (name !== "app") return;
       const refusal = await operator("sherd setup rotate ca --timeout 0");
@@ -170,6 +179,7 @@ describe.runIf(process.platform === "linux")("a secret has leaked", { timeout: 6
     for (const file of ["a/node.key", "b/node.key", "a/backup.key", "app/proxy.key", "operator/ca.key"])
       expect(textOf(`setup/${file}`), file).not.toBe(textOf(`leaked/${file}`));
     expect(host("b").read("etc/sherd/ca.pem")).not.toContain(textOf("leaked/operator/ca.pem"));
+    expect(host("b").read("etc/sherd/ca.pem")).not.toContain(unfinished);
   });
 
   step("the passwords are replaced, and only the connections with an old one are closed", async () => {
@@ -203,6 +213,17 @@ describe.runIf(process.platform === "linux")("a secret has leaked", { timeout: 6
   step("no old file brings a secret back", async () => {
     for (const file of ["leaked/app/user.acl", "leaked/operator/users.acl"])
       expect(await operator(`sherd acl load ${file}`)).toMatchObject(exits(2, "Nothing was loaded"));
+    await type("sherd init setup --add-client billing");
+    cpSync(join(top, "setup"), join(top, "earlier"), { recursive: true });
+    const load = "sherd acl load setup/billing/user.acl";
+    await type(`${load} && sherd export users.jsonl --users && redis-cli acl deluser billing`);
+    expect(await shell("sherd setup rotate app --directory earlier")).toMatchObject(exits(1, "earlier is out of date"));
+    expect(await operator(load)).toMatchObject(exits(2, "Nothing was loaded"));
+    expect(await operator(`sherd setup rotate billing && ${load}`)).toMatchObject(exits(0, "Loaded 1 user"));
+    expect(await operator("sherd import users.jsonl --users --skip-existing")).toMatchObject(
+      exits(0, "were: billing."),
+    );
+    await expect(once(direct("b", "earlier", "billing"), "ready")).rejects.toThrow("WRONGPASS");
     for (const name of ["b", "app"]) expect(await install(`leaked/${name}`, name)).toMatchObject(exits(1, "is older"));
     // The installer of 0.10.0 has no such check.
     await host("b").stop();

@@ -148,6 +148,32 @@ scp -r setup/app 10.0.0.10: && ssh 10.0.0.10 sudo app/install && sherd wait --re
     expect(output).not.toMatch(new RegExp(`^user rescue|${hashOf(oldPassword)}|#.* #`, "m"));
   });
 
+  step("gets a new setup from a host without an archiver, with a client that it cannot recognize", async () => {
+    await guide.type("redis-cli acl setuser reports on '>old' '~reports:*' db=3 +@read");
+    renameSync(guide.path("setup"), guide.path("lost-again"));
+    const lines = commandsUnder("lost-setup.md", "Rebuild the folder").replaceAll("10.0.0.1", "10.0.0.3");
+    await guide.type(lines.replace("/sherd/a", "/sherd/c").split("\n").slice(0, 2).join("\n"));
+    const adopt = "sherd setup adopt found --clients";
+    for (const [options, why] of [
+      ["app", "has no backup.env"],
+      ["app,nobody --backup /srv/other", "has no user nobody"],
+    ] as const)
+      expect(await guide.try(`${adopt} ${options}`)).toMatchObject({ code: 2, output: expect.stringContaining(why) });
+    await guide.type(`${adopt} app,reports --backup /srv/other`);
+    expect(JSON.parse(read("setup/operator/setup.json"))).toMatchObject({ archiver: "c", clients: ["app", "reports"] });
+    expect(read("setup/c/backup.env")).toMatch(/^SHERD_ARCHIVE=\/srv\/other$/m);
+    expect(read("setup/reports/app.env")).toMatch(/\/3\n$/);
+    const { output } = await guide.type("redis-cli acl list");
+    const hashes = [hashOf("old"), hashOf(read("setup/operator/passwords/reports").trim())];
+    expect(output).toContain(`user reports on #${hashes.join(" #")} ~reports:*`);
+    // The secrets leak before the CA of the adoption is in use.
+    const adopted = read("setup/operator/ca-rotation/new.key");
+    expect((await guide.type("sherd setup rotate ca --begin")).output).toContain("Round 1 of 3");
+    expect(read("setup/operator/ca-rotation/new.key")).not.toBe(adopted);
+    const { started } = await guide.type("scp -r setup/c 10.0.0.3: && ssh 10.0.0.3 sudo c/install");
+    expect(started).toEqual(["3 sherd-archive"]);
+  });
+
   test("gives up no host while a quorum is missing", async () => {
     await application?.stop();
     await guide.host(3).stop();

@@ -51,7 +51,7 @@ test("variables name a cluster with TLS and passwords for every protocol, and er
   vi.stubEnv("SHERD_URL", `sherds://${host}:${clusterPort}`);
   const users = join(cluster.directory, "users.acl");
   writeFileSync(users, "user default on >secret ~* &* +@all\nuser app on >pw ~* +get\n");
-  expect(await json("acl", "load", users)).toEqual({ loaded: ["default", "app"] });
+  expect(await json("acl", "load", users, "--passwords", "replace")).toEqual({ loaded: ["default", "app"] });
   expect((await run("status")).err).toMatch(/^SHERD_NOT_ADMITTED: .*No password was given/);
   expect((await run("status", "--password", "typo")).err).toMatch(/^SHERD_NOT_ADMITTED: (?!.*typo).*were refused/);
 

@@ -1,7 +1,9 @@
+import { basename } from "node:path";
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
 import { type Command, Option } from "commander";
 import { latin1Bytes, SherdError, utf8 } from "../core/base/index.ts";
 import type { User } from "../core/execution/acl/index.ts";
+import { STAMP_USER } from "../daemon/stamp-user.ts";
 import { errorReplyText } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf } from "../terminal/output.ts";
@@ -25,7 +27,7 @@ export function register(program: Command): void {
     .addOption(
       new Option(
         "--passwords <choice>",
-        "what to do if an existing user has other passwords than in the file (default: load nothing)",
+        "what to do if the file has other passwords than the cluster, as for a user that it lacks (default: load nothing)",
       ).choices(["keep", "replace"]),
     )
     .action((file: string, options: LoadOptions) => runSubcommand(() => load(file, options)));
@@ -55,9 +57,16 @@ async function load(file: string, options: LoadOptions): Promise<ExitCode> {
   const { readAclFile } = await import("../daemon/acl-file.ts");
   const { openConnection } = await import("../remote/resp.ts");
   const { DEFAULT_USER, parseUser } = await import("../core/execution/acl/index.ts");
-  const { users, warnings } = readAclFile(file);
+  const { users: listed, warnings } = readAclFile(file);
+  const users = listed.filter(({ name }) => name !== STAMP_USER);
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
-  const address = await resolveCluster(options, "changes").resp();
+  const cluster = resolveCluster(options, "changes");
+  const address = await cluster.resp();
+  // The setup's modules load the X.509 library, which other files do not need.
+  const client =
+    basename(file) === "user.acl"
+      ? await (await import("./setup/new-client.ts")).newClientOf(file, cluster, address)
+      : undefined;
   const connection = await openConnection(address);
   // The connection's own user comes last, because its new rules may forbid loading the others.
   const own = address.credentials?.username ?? "default";
@@ -65,11 +74,13 @@ async function load(file: string, options: LoadOptions): Promise<ExitCode> {
   const parsed = users.map(parseUser);
   let kept = new Map<string, string[]>();
   try {
-    if (options.passwords !== "replace") kept = await passwordsToKeep(connection, parsed, options);
+    if (options.passwords !== "replace") kept = await passwordsToKeep(connection, parsed, options, client?.name);
+    await client?.beforeCreation();
     for (const { name, rules } of [...users].sort((one, other) => rank(one.name) - rank(other.name))) {
       const modifiers = modifiersOf(rules, kept.get(name)).map(latin1Bytes);
       mustBeOk(name, await connection.call(["ACL", "SETUSER", latin1Bytes(name), ...modifiers]));
     }
+    client?.afterCreation();
   } finally {
     connection.destroy();
   }
@@ -89,11 +100,13 @@ async function load(file: string, options: LoadOptions): Promise<ExitCode> {
 /**
  * Returns the hashes that the cluster has for the file's users. The cluster cannot tell a new password from a removed one,
  * and the file may lack one that clients still use. So any difference is refused, unless the passwords are to be kept.
+ * A user that the cluster lacks may have been deleted, so it counts as one without passwords, unless it is `newUser`.
  */
 async function passwordsToKeep(
   connection: RespConnection,
   users: readonly User[],
   { passwords: choice }: LoadOptions,
+  newUser: string | undefined,
 ): Promise<Map<string, string[]>> {
   const reply = await connection.call(["ACL", "LIST"]);
   if (reply instanceof RespError) {
@@ -109,11 +122,12 @@ async function passwordsToKeep(
   const kept = new Map<string, string[]>();
   const differing: string[] = [];
   for (const { name, enabled, nopass, passwords } of users) {
-    const found = inForce.get(name);
+    const found = inForce.get(name) ?? (name === newUser ? undefined : []);
     const revokesAll = !enabled && !nopass && passwords.length === 0;
     if (found === undefined || found.includes(NO_PASSWORD) || (revokesAll && choice !== "keep")) continue;
     kept.set(name, found);
-    if (nopass || found.toSorted().join() !== passwords.toSorted().join()) differing.push(utf8(latin1Bytes(name)));
+    if (nopass || found.toSorted().join() !== passwords.toSorted().join())
+      differing.push(`${utf8(latin1Bytes(name))}${inForce.has(name) ? "" : " (new or deleted)"}`);
   }
   if (differing.length === 0 || choice === "keep") return kept;
   throw new SherdError(
@@ -121,7 +135,7 @@ async function passwordsToKeep(
     `The file has other passwords than the cluster for ${differing.join(", ")}, and might bring back a removed one.`,
     {
       advice:
-        "Nothing was loaded. Add --passwords keep to load only the rest. Only if the file is newer, add --passwords replace.",
+        "Nothing was loaded. Add --passwords keep to load only the rest. Only if none of these passwords has been removed or has leaked, add --passwords replace.",
     },
   );
 }

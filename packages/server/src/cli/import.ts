@@ -17,7 +17,7 @@ export function register(program: Command): void {
       "a file or an s3:// URL, compressed or not, or Redis' append-only directory; - is standard input",
       "-",
     )
-    .option("--users", "also create or replace the ACL users that the file has")
+    .option("--users", "also import the file's ACL users; those of a sherd cluster keep their passwords")
     .addOption(skipUnsupportedOption("in an RDB or append-only file: "))
     .action((file: string, options: ImportOptions, command: Command) => {
       if (file === "-" && process.stdin.isTTY) {

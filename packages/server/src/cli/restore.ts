@@ -62,7 +62,7 @@ export function register(program: Command): void {
         .argParser(integerIn(0, DATABASES - 1))
         .conflicts(["follow", "promote", "output", "undo"]),
     )
-    .option("--users", "also create or replace the ACL users that the backup has")
+    .option("--users", "also restore the backup's ACL users; those of a sherd cluster keep their passwords")
     .option("--settings", "also restore the cluster's settings, which only a continuous backup has")
     .addOption(
       new Option("--output <file>", "write an export instead of storing the keys; - is standard output").conflicts([

@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { runAdminCommand } from "./admin/outcome.ts";
 import { integerIn } from "./options/options.ts";
 import type { AdoptOptions } from "./setup/adopt.ts";
@@ -22,6 +22,11 @@ export function register(program: Command): void {
   addSetupOptions(setup.command("rotate"))
     .description("give users new passwords beside their old ones, or begin the next round of a change of the CA")
     .argument("<names...>", "users that `sherd init` or `add-operator` has created, such as app; or only `ca`")
+    .addOption(
+      new Option("--begin", "with `ca`: begin at round 1 with a new CA, even if a rotation is unfinished").conflicts(
+        "finish",
+      ),
+    )
     .option(
       "--finish",
       "remove the old passwords, and close the connections that have used them; or end the last round",

@@ -30,7 +30,10 @@ export function caRoundOf(setup: Setup): CaRound | undefined {
   throw invalid(`${path} must have the number 1, 2 or 3. Restore it from a copy.`);
 }
 
-/** Records round 1. It needs only the operator's `ca.pem`, and not the key of that CA. */
+/**
+ * Records round 1. It needs only the operator's `ca.pem`, and not the key of that CA. If a rotation is unfinished, all the
+ * CAs of its derived round count as old. They cover whatever the hosts have, because the previous round is installed.
+ */
 export async function beginCaRotation(setup: Setup, nowMs: number): Promise<void> {
   const draft = mkdtempSync(operatorPath(setup, `.${FOLDER}-`));
   try {

@@ -6,8 +6,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { clusterIdOf, readClusterFile } from "../planning/cluster-file.ts";
 import { recordRemoval, recordReplacement, withHostAt, withoutHost } from "./host-changes.ts";
 import { parseHosts } from "./hosts.ts";
-import { addHost, createSetup, derive, renewSetup } from "./operations.ts";
-import { readRecord, recordHosts } from "./operator-record.ts";
+import { mismatchOf } from "./mismatch.ts";
+import { addClient, addHost, createSetup, derive, renewSetup } from "./operations.ts";
+import { passwordOf, readRecord, recordHosts } from "./operator-record.ts";
 
 async function created(location = "s3://backups/sherd") {
   const directory = mkdtempSync(join(tmpdir(), "sherd-hosts-"));
@@ -108,4 +109,25 @@ test("a successor gets new keys for its address, and the edited settings", async
         .match(/10\.0\.0\.[19]\b/g)
         ?.join(),
     ).toMatch(/^(10\.0\.0\.9,?)+$/);
+});
+
+test("a copy from before an added host, or from before a new cluster file, does not match the cluster", async () => {
+  const { directory, context, edit } = await created();
+  const earlier = readRecord(directory);
+  const { setup } = await addHost(context, { name: "e", host: "10.0.0.5" });
+  const facts = { firstId: clusterIdOf(setup.cluster), stamps: [], members: ["a", "e"] };
+  expect(mismatchOf(setup, facts)).toBeUndefined();
+  expect(mismatchOf(earlier, facts)).toEqual({ kind: "missed-host", host: "e" });
+  edit("operator/cluster.json", /[\da-f]{40}/, "f".repeat(40));
+  const firstId = clusterIdOf(readRecord(directory).cluster);
+  expect(mismatchOf(setup, { ...facts, firstId })).toEqual({ kind: "other-cluster" });
+});
+
+test("a client that was taken out of the setup does not return with its old password", async () => {
+  const { directory, context, path } = await created();
+  const before = readRecord(directory);
+  const old = passwordOf((await addClient(context, "billing")).setup, "billing");
+  recordHosts(before);
+  rmSync(path("billing"), { recursive: true });
+  expect(passwordOf((await addClient(context, "billing")).setup, "billing")).not.toBe(old);
 });

@@ -25,6 +25,7 @@ export { recordRemoval, recordReplacement, withHostAt, withoutHost } from "./hos
 export { archiversOf, hostsOf } from "./host-roles.ts";
 export { parseHosts } from "./hosts.ts";
 export { type InstalledHost, readInstalledHost } from "./installed-host.ts";
+export { type ClusterFacts, type Mismatch, mismatchOf } from "./mismatch.ts";
 export { CA, OPERATOR, PROXY_USER } from "./names.ts";
 export {
   addClient,
@@ -50,4 +51,5 @@ export {
 } from "./password-rotation.ts";
 export { seededUsers } from "./stale-passwords.ts";
 export { addStamp, hasStamp } from "./stamps.ts";
+export { isUncreated, recordCreated, recordUncreated } from "./uncreated-clients.ts";
 export { hashOf } from "./users.ts";

@@ -346,7 +346,7 @@ describe("an addition", () => {
     await addClient(context, "billing");
     const after = files();
     const outside = changed(before, after).filter((name) => !name.startsWith("billing/"));
-    expect(outside).toEqual(["operator/passwords/billing", "operator/setup.json"]);
+    expect(outside).toEqual(["operator/passwords/billing", "operator/setup.json", "operator/uncreated/billing"]);
     const password = read("operator/passwords/billing").trim();
     expect(read("billing/app.env")).toBe(`REDIS_URL=redis://billing:${password}@127.0.0.1:6379/14\n`);
     await addClient(context, "billing");

@@ -32,6 +32,7 @@ import {
 import { operatorsOf } from "./operators.ts";
 import { privateFolder, replaceFile } from "./private-files.ts";
 import { stalePasswords } from "./stale-passwords.ts";
+import { recordUncreated } from "./uncreated-clients.ts";
 
 export interface Context {
   /** An absolute path. */
@@ -192,6 +193,7 @@ export function addClient(context: Context, name: string, sharedWith?: string): 
     if (warning !== undefined) context.warn(warning);
     const databases = { ...before.databases, [name]: database };
     const setup = { ...before, clients: [...before.clients, name], databases };
+    recordUncreated(setup, name);
     recordClient(setup, name);
     return derive(setup, context, false);
   });

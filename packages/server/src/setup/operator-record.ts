@@ -123,9 +123,9 @@ export function recordHosts(setup: Setup): void {
   replaceFile(operatorPath(setup, RECORD), recordText(setup));
 }
 
-/** Gives the client a password, and then stores the setup, which lists that client. */
+/** Gives the client a new password, even if its name has had one, and then stores the setup, which lists that client. */
 export function recordClient(setup: Setup, client: string): void {
-  keepOrCreate(operatorPath(setup, "passwords", client), passwordLine);
+  replaceFile(operatorPath(setup, "passwords", client), passwordLine());
   replaceFile(operatorPath(setup, RECORD), recordText(setup));
 }
 

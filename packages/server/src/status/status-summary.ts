@@ -35,6 +35,8 @@ export interface ClusterStatus extends ProductionSummary {
   /** True if a node replied as the leader for every group. */
   readonly ok: boolean;
   readonly clusterId: string;
+  /** The id at the bootstrap. Undefined until the first change of the members, which assigns a new `clusterId`. */
+  readonly firstClusterId?: string | undefined;
   readonly mapVersion: number;
   /** True while replicas are being added, moved or removed after a membership change. */
   readonly rebalancing: boolean;
@@ -244,6 +246,7 @@ export function summarize(
   return {
     ok,
     clusterId: map.clusterId,
+    firstClusterId: map.membership?.firstId,
     mapVersion: map.version,
     copies: summarizeCopies(map, groups, replies),
     rebalancing: rebalancing || replication.pending.some(({ learners }) => learners > 0),

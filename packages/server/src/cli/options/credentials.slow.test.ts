@@ -77,14 +77,15 @@ test("acl load sends the users of a file with hashed passwords", async () => {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, "users.acl");
   writeFileSync(file, "user alice on >secret ~a* +get\nuser default off\n");
-  expect(await runCli(registerAcl, ["acl", "load", file, "--port", `${server.port}`])).toEqual({
+  expect(
+    await runCli(registerAcl, ["acl", "load", file, "--passwords", "replace", "--port", `${server.port}`]),
+  ).toEqual({
     code: 0,
     out: "Loaded 2 users.\n",
     err: "",
   });
   expect(server.commands).toEqual([
     "PING",
-    "ACL LIST",
     expect.stringMatching(/^ACL SETUSER alice reset on #[0-9a-f]{64} ~a\* resetchannels -@all \+get$/),
     "ACL SETUSER default reset off resetchannels -@all",
   ]);

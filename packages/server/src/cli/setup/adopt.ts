@@ -4,15 +4,13 @@ import { join, resolve } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { socketText } from "../../daemon/ports.ts";
 import { STAMP_USER } from "../../daemon/stamp-user.ts";
-import type { ClusterFileNode } from "../../planning/cluster-file.ts";
 import { userPath } from "../../platform/user-path.ts";
 import type { Findings, InstalledHost, Setup } from "../../setup/index.ts";
 import * as folders from "../../setup/index.ts";
-import type { ClusterStatus } from "../../status/status-summary.ts";
 import { adminClient } from "../admin/client.ts";
 import { type Outcome, Refusal } from "../admin/outcome.ts";
 import type { SetupOptions } from "./options.ts";
-import { type Connected, callCluster, type SetupPlace, setupPlace, stampCluster } from "./step.ts";
+import { type Connected, callCluster, membersOf, type SetupPlace, setupPlace, stampCluster } from "./step.ts";
 
 export interface AdoptOptions extends SetupOptions {
   readonly backup?: string;
@@ -40,17 +38,6 @@ async function rulesOfUsers(connected: Connected): Promise<Findings["users"]> {
     }),
   );
 }
-
-/** A node whose successor has joined is listed as `NAME (replaced)` until its replicas have moved. */
-const membersOf = ({ nodes }: ClusterStatus): ClusterFileNode[] =>
-  nodes
-    .filter(({ name, leaving }) => leaving !== "removing" && !name.includes(" "))
-    .map(({ name, addresses, zone, machine, isMachineAssumed }) => ({
-      name,
-      ...addresses,
-      zone,
-      machine: isMachineAssumed ? undefined : machine,
-    }));
 
 function backupOf({ context }: SetupPlace, host: InstalledHost, given: string | undefined): Findings["backup"] {
   if (given === undefined && host.backup !== undefined) return host.backup;

@@ -6,6 +6,7 @@ import { pollUntil } from "../admin/poll.ts";
 import type { Change, OpenSetup } from "./step.ts";
 
 export interface CaOptions {
+  readonly begin?: true;
   readonly finish?: true;
   readonly timeout: number;
   readonly ignoreProxies?: true;
@@ -26,7 +27,8 @@ export async function rotateCa(open: OpenSetup, options: CaOptions): Promise<Cha
     throw new Refusal(`Nothing was changed: ${state}. For the next round, run: ${command("rotate", "ca")}`);
   }
   const change = (record: () => unknown, outcome: Outcome): Change => ({ record, apply() {}, report: () => outcome });
-  if (round === undefined) return change(() => folders.beginCaRotation(setup, context.nowMs), roundOutcome(open, 1));
+  if (round === undefined || options.begin === true)
+    return change(() => folders.beginCaRotation(setup, context.nowMs), roundOutcome(open, 1));
   if (round === 3 && options.finish !== true) return change(() => {}, roundOutcome(open, 3));
   const waiting = await pollUntil(
     { timeoutMs: options.timeout * 1_000, intervalMs: 1_000 },

@@ -19,6 +19,8 @@ export async function beginRotation(open: OpenSetup, users: readonly string[]): 
         if (existing.has(user)) await callCluster(open, ["ACL", "SETUSER", user, `#${newHash(open, user)}`]);
         else open.context.warn(`The cluster has no user ${user}, so only its files get a new password.`);
         folders.handOutPassword(setup, user);
+        if (existing.has(user)) folders.recordCreated(setup, user);
+        else if (setup.clients.includes(user)) folders.recordUncreated(setup, user);
       }
     },
     report: () => ({

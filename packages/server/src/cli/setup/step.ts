@@ -4,8 +4,9 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { STAMP_USER } from "../../daemon/stamp-user.ts";
+import type { ClusterFileNode } from "../../planning/cluster-file.ts";
 import { userPath } from "../../platform/user-path.ts";
-import type { Context, Setup } from "../../setup/index.ts";
+import type { ClusterFacts, Context, Mismatch, Setup } from "../../setup/index.ts";
 import * as folders from "../../setup/index.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import { type AdminClient, adminClient, nodeForMapChanges } from "../admin/client.ts";
@@ -51,11 +52,12 @@ export function runSetupStep(
   return runAdminCommand(options, async () => {
     const open = await openSetup(options);
     const { context } = open;
-    const stamps = await clusterStamps(open);
-    if (!stamps.every((stamp) => folders.hasStamp(open.setup, stamp))) throw staleCopy(open);
+    const facts = await clusterFacts(open);
+    const mismatch = folders.mismatchOf(open.setup, facts);
+    if (mismatch !== undefined) throw mismatchRefusal(open, mismatch);
     const change = await plan(open);
     return folders.writing(context.directory, async () => {
-      await stampCluster(open, stamps);
+      await stampCluster(open, facts.stamps);
       await change.record();
       await change.apply(folders.readRecord(context.directory));
       const { setup } = await folders.derive(folders.readRecord(context.directory), context, false);
@@ -99,6 +101,16 @@ const staleCopy = ({ path }: OpenSetup): Refusal =>
     `Nothing was changed: ${path()} is out of date, because another copy of it has changed the cluster since. Use that copy.`,
   );
 
+export function mismatchRefusal(open: OpenSetup, mismatch: Mismatch): Refusal {
+  const { path } = open;
+  if (mismatch.kind === "missed-change") return staleCopy(open);
+  const why =
+    mismatch.kind === "missed-host"
+      ? `lacks the member ${mismatch.host}. Use the copy that has added it. Only if there is none, run \`sherd init ${path()} --add-host ${mismatch.host}=ADDRESS\`.`
+      : "belongs to another cluster than the one at its addresses. Use the copy from which that cluster was installed, or follow docs/guide/lost-setup.md.";
+  return new Refusal(`Nothing was changed: ${path()} ${why}`);
+}
+
 function askCluster({ client, status }: Connected, command: readonly string[]): ReturnType<AdminClient["call"]> {
   const node = nodeForMapChanges(status);
   if (node === undefined) throw new Refusal("No node answers this host. Check the cluster with `sherd status`.");
@@ -122,6 +134,23 @@ export async function clusterPasswords(open: OpenSetup): Promise<Map<string, str
 
 const clusterStamps = async (open: OpenSetup): Promise<string[]> =>
   (await clusterPasswords(open)).get(STAMP_USER) ?? [];
+
+/** A node whose successor has joined is listed as `NAME (replaced)` until its replicas have moved. */
+export const membersOf = ({ nodes }: ClusterStatus): ClusterFileNode[] =>
+  nodes
+    .filter(({ name, leaving }) => leaving !== "removing" && !name.includes(" "))
+    .map(({ name, addresses, zone, machine, isMachineAssumed }) => ({
+      name,
+      ...addresses,
+      zone,
+      machine: isMachineAssumed ? undefined : machine,
+    }));
+
+export const clusterFacts = async (open: OpenSetup): Promise<ClusterFacts> => ({
+  firstId: open.status.firstClusterId ?? open.status.clusterId,
+  stamps: await clusterStamps(open),
+  members: membersOf(open.status).map(({ name }) => name),
+});
 
 /** Replaces the stamps that were read. Removing a hash fails if it is gone, so of two copies at most one succeeds. */
 export async function stampCluster(open: OpenSetup, read: readonly string[]): Promise<void> {

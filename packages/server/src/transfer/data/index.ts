@@ -62,7 +62,7 @@ export { describeSuspension, type Extras, NO_EXTRAS, type Origin } from "./extra
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./extras/functions.ts";
 export { CodeCheck, newLua } from "./extras/lua.ts";
 export { type StoredScripts, storeScripts } from "./extras/scripts.ts";
-export { ownUserOf, rulesFor, storeUsers } from "./extras/users.ts";
+export { ownUserOf, restoreUsers, rulesFor, storeUsers } from "./extras/users.ts";
 export type { Compression } from "./files/compression.ts";
 export { fileError, namingFile, STANDARD } from "./files/file-errors.ts";
 export { filesAt, openReadStream } from "./files/index.ts";

@@ -52,7 +52,7 @@ const writingTo =
     const scripts = await data.storeScripts(store, { texts: extras.scripts });
     const functions = await data.storeFunctions(store, { texts: extras.functions }, existing === "replace");
     await afterKeys?.();
-    await data.storeUsers(store, extras.users);
+    await data.restoreUsers(store, extras.users);
     return {
       written: writer.written,
       scripts,

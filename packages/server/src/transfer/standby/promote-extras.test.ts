@@ -10,3 +10,10 @@ test("a promoted Redis is not given the denials that sherd has added, which it w
   const { users } = await checkedExtras(redis, map, { users: true, exactUsers: false, settings: false });
   expect(users).toEqual(["user u on resetchannels +@all -shutdown"]);
 });
+
+test("the stamp of the target's setup is not among the users that --exact-users deletes", async () => {
+  const call = async () => ["sherd:setup", "former"].map((name) => Buffer.from(name));
+  const target = { topology: { kind: "sherd" }, address: {}, call } as unknown as Store;
+  const wanted = { users: true, exactUsers: true, settings: false };
+  expect((await checkedExtras(target, {} as ClusterMap, wanted)).otherUsers).toEqual(["former"]);
+});

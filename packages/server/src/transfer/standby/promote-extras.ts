@@ -3,6 +3,7 @@ import { RespError } from "@sherd/client";
 import { latin1Bytes, utf8 } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import { STAMP_USER } from "../../daemon/stamp-user.ts";
 import { bulksOf, type Command, ownUserOf, rulesFor, type Store } from "../data/index.ts";
 import { mustReachAllNodes, parametersIn } from "../restore/parameters.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
@@ -52,7 +53,7 @@ export async function mustAllowOpening(target: Store, wanted: Wanted, hasHeldTtl
 }
 
 async function usersBesides(target: Store, lines: readonly string[]): Promise<string[]> {
-  const known = new Set(["default", ...lines.map((line) => utf8(latin1Bytes(line.split(" ")[1] ?? "")))]);
+  const known = new Set(["default", STAMP_USER, ...lines.map((line) => utf8(latin1Bytes(line.split(" ")[1] ?? "")))]);
   return bulksOf(await callOrThrow(target, "ACL", "USERS"))
     .map((name) => utf8(name))
     .filter((name) => !known.has(name));

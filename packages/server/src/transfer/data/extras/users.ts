@@ -10,11 +10,13 @@ import {
   withoutUnsupportedGrants,
 } from "../../../core/execution/acl/index.ts";
 import { usersProblem } from "../../../core/replication/cluster/index.ts";
+import { STAMP_USER } from "../../../daemon/stamp-user.ts";
 import { platformSecrets } from "../../../platform/secrets.ts";
 import { sentence } from "../../../remote/types.ts";
 import { requireList, textOf } from "../store/replies.ts";
 import { keyOfEachServer } from "../store/slot-keys.ts";
 import type { Store } from "../store/store.ts";
+import { withKeptPasswords } from "./kept-passwords.ts";
 
 /** The lines of ACL LIST, which have the hashes of the passwords. */
 export async function readUsers(store: Store): Promise<string[]> {
@@ -26,6 +28,17 @@ export async function readUsers(store: Store): Promise<string[]> {
 /** The user as which the store's connections log in. */
 export const ownUserOf = (store: Store): string => store.address.credentials?.username ?? "default";
 
+/** The stamp describes the setup folder of one cluster, so it never travels. */
+const withoutStamp = (lines: readonly string[]): string[] => lines.filter((line) => line.split(" ")[1] !== STAMP_USER);
+
+/** Like `storeUsers`, for the users of a backup or an export, which may be older than those of a sherd cluster. */
+export async function restoreUsers(store: Store, given: readonly string[]): Promise<void> {
+  if (given.length === 0 || store.topology.kind !== "sherd") return storeUsers(store, given);
+  const { lines, warnings } = withKeptPasswords(withoutStamp(given), await readUsers(store));
+  await storeUsers(store, lines);
+  for (const warning of warnings) store.notify(`warning: ${warning}\n`);
+}
+
 /**
  * Creates or replaces these users, in a Redis Cluster on every master. This must be the last use of the store, because
  * it may change the password or the rights of the store's own user, which therefore comes last. Work that must follow
@@ -33,9 +46,10 @@ export const ownUserOf = (store: Store): string => store.address.credentials?.us
  */
 export async function storeUsers(
   store: Store,
-  lines: readonly string[],
+  given: readonly string[],
   beforeOwnUser?: () => Promise<void>,
 ): Promise<void> {
+  const lines = withoutStamp(given);
   checkUsers(store, lines);
   const users = lines.map((line) => {
     const [, name = "", ...rules] = line.split(" ");
