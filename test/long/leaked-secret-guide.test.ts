@@ -143,16 +143,19 @@ describe.runIf(process.platform === "linux")("a secret has leaked", { timeout: 6
     rmSync(top, { recursive: true });
   });
 
-  step("the CA is replaced in rounds, none of which begins before the last is installed", async () => {
-    const [first, install1, second, install2, third, install3, finish, ...more] = linesOf("The CA");
-    expect(more).toEqual([]);
+  step("a rotation of the CA reaches round 2 on one host, and then its CA leaks too", async () => {
+    const [first, install1, second] = linesOf("The CA");
     await expect.poll(async () => (await operator("sherd status --json")).output, WAIT).toMatch(/"connected": [1-9]/);
-    // An earlier rotation has reached round 2 on one host when its CA leaks too.
     await type(first);
     expect(await shell("sherd setup rotate ca --directory leaked")).toMatchObject(exits(1, "leaked is out of date"));
     await installAll(install1);
     expect(await type(second)).toContain("Round 2 of 3");
     expect(await install("setup/a", "a")).toMatchObject({ code: 0 });
+  });
+
+  step("the CA is replaced in rounds, none of which begins before the last is installed", async () => {
+    const [first, install1, second, install2, third, install3, finish, ...more] = linesOf("The CA");
+    expect(more).toEqual([]);
     const unfinished = textOf("setup/operator/ca-rotation/new.pem");
     expect(await type(first)).toContain("Round 1 of 3");
     const tooEarly = async (name: string): Promise<void> => {

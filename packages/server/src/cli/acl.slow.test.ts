@@ -12,7 +12,7 @@ import { runCli } from "./testing/run-cli.ts";
 
 async function start() {
   const [one, respPort] = [await OneNode.create(), await freePort()];
-  const node = await startNode(one.config({ respPort }));
+  const node = await startNode(one.config({ respPort, httpPort: await freePort() }));
   const directory = mkdtempSync(join(tmpdir(), "sherd-acl-"));
   onTestFinished(async () => {
     await node.close();
