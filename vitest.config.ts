@@ -37,8 +37,8 @@ const LIMITS = { testTimeout: scaled(600_000), hookTimeout: 300_000 } as const;
  */
 const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
 /**
- * From Node 22 on, processes with this variable share their compiled code, and so start sooner. Node checks it against
- * the source. Tests that measure time or memory start their nodes as users do.
+ * From Node 22 on, threads and earlier releases share their compiled code through this variable, and so start sooner.
+ * Node checks it against the source. Tests that measure time or memory start their nodes as users do.
  */
 const COMPILE_CACHE = { NODE_COMPILE_CACHE: source("node_modules/.cache/compiled") };
 

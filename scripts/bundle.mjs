@@ -26,7 +26,9 @@ const ENTRIES = [
 /** Native modules that `ws` and the agents for HTTP proxies use if they are installed. */
 const OPTIONAL = ["bufferutil", "utf-8-validate", "kerberos"];
 
-const { RECORD, folder, sources } = createRequire(import.meta.url)("../packages/server/bin/build.cjs");
+const require = createRequire(import.meta.url);
+const { RECORD, folder, sources } = require("../packages/server/bin/build.cjs");
+const codeCache = require("../packages/server/bin/code-cache.cjs");
 
 const slashes = (path) => path.replaceAll("\\", "/");
 /**
@@ -62,7 +64,7 @@ async function bundle() {
   // While the record is missing, sherd starts from `dist`.
   rmSync(RECORD, { force: true });
   const made = sources();
-  rmSync(PROGRAM, { recursive: true, force: true });
+  for (const directory of [PROGRAM, codeCache.DIRECTORY]) rmSync(directory, { recursive: true, force: true });
   writeEntryPoints();
   const { rolldown } = await import("rolldown");
   const input = Object.fromEntries(ENTRIES.map((name) => [name, join(COMPILED, `${name}.js`)]));
@@ -70,7 +72,7 @@ async function bundle() {
     platform: "node",
     plugins: [places, httpWithoutFetch],
     external: OPTIONAL,
-    checks: { eval: false },
+    checks: { eval: false, ineffectiveChunkOptimization: false },
     // None of sherd's modules is imported for its side effects. A process therefore loads the modules that it uses, and not
     // all that a folder's `index.ts` exports.
     treeshake: { moduleSideEffects: (id) => !id.startsWith(COMPILED) },
@@ -81,8 +83,15 @@ async function bundle() {
     entryFileNames: "[name].js",
     chunkFileNames: "shared/[name]-[hash].js",
     comments: COMMENTS,
+    // V8 can load CommonJS with all its functions compiled (bin/code-cache.cjs).
+    format: "cjs",
+    strict: true,
+    dynamicImportInCjs: false,
+    // One other character would double the memory that V8 needs for a file's source.
+    charset: "ascii",
   });
   await build.close();
+  writeFileSync(join(PROGRAM, "package.json"), '{ "type": "commonjs" }\n');
   const modules = output.flatMap((chunk) => (chunk.type === "chunk" ? Object.keys(chunk.modules) : []));
   writeFileSync(join(PROGRAM, "NOTICE"), noticeOf(modules));
   await bundleLibraries(options);
@@ -92,6 +101,9 @@ async function bundle() {
 try {
   if (folder() !== "program") await bundle();
   if (!isConsoleCurrent()) await bundleConsole();
+  // The cache is for the flags that `sherd` loads its code with, so this step comes last.
+  require("../packages/server/bin/v8-flags.cjs").setFlagsForLoading();
+  codeCache.fill(PROGRAM);
 } catch (error) {
   // A package has no libraries outside the bundle. npm sets this variable while it builds one from a git URL.
   const { npm_command: command, _PACOTE_NO_PREPARE_: gitUrl } = process.env;

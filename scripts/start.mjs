@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { prepare, root } from "./prepare.mjs";
 
 prepare();
-const cli = join(root, "packages", "server", "dist", "cli", "main.js");
+const cli = join(root, "packages", "server", "bin", "sherd.cjs");
 const child = spawn(process.execPath, [cli, "start", ...process.argv.slice(2)], { cwd: root, stdio: "inherit" });
 // The launcher shuts its nodes down gracefully. This wrapper only forwards the signal and waits.
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => child.kill(signal));

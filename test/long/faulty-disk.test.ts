@@ -16,12 +16,15 @@ const VALUE = "v".repeat(1_000);
 async function startCluster() {
   const cluster = await TestCluster.create({ shards: 3, cli: (name) => (name === FAULTY ? build.cli : undefined) });
   const [hang, slow] = [join(cluster.directory, "hang"), join(cluster.directory, "slow")];
-  const [read, write] = ["readSync(file, to, at, bytes, offset)", "writev(this.#descriptor, parts,"];
-  const exists = (path: string): string => `statSync(${JSON.stringify(path)}, { throwIfNoEntry: false })`;
+  const [read, write] = [
+    "(0, node_fs.readSync)(file, to, at, bytes, offset)",
+    "(0, node_fs.writev)(this.#descriptor, parts,",
+  ];
+  const exists = (path: string): string => `node_fs.statSync(${JSON.stringify(path)}, { throwIfNoEntry: false })`;
   const sleep = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)";
   const build: FaultyBuild = new FaultyBuild(
     { find: read, replace: `{ while (${exists(hang)}) ${sleep}; return ${read}; }` },
-    { find: write, replace: `setTimeout(writev, ${exists(slow)} ? 300 : 0, this.#descriptor, parts,` },
+    { find: write, replace: `setTimeout(node_fs.writev, ${exists(slow)} ? 300 : 0, this.#descriptor, parts,` },
   );
   onTestFinished(() => build.dispose());
   await cluster.startAll();

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 import { CommanderError } from "commander";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { loadProgram } from "./program.ts";
@@ -27,10 +26,17 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 // There is no place to report that the standard error cannot be written, and the exit code still tells the outcome.
 process.stderr.on("error", () => {});
 
-try {
-  await main(process.argv.slice(2));
-} catch (error) {
-  if (!(error instanceof CommanderError)) throw error;
-  // Commander has printed the error. Its exit code 1 is replaced, because 1 means a negative result here (see `EXIT`).
-  process.exitCode = error.exitCode === 0 ? EXIT.ok : EXIT.error;
+/** A command that waits for something that can no longer happen must not exit as if it had succeeded. */
+function failAsUnfinished(): never {
+  throw new Error("The command has stopped before it finished. Please report this as a bug.");
 }
+
+// The bundle is CommonJS, which has no top-level await.
+process.once("beforeExit", failAsUnfinished);
+void main(process.argv.slice(2))
+  .catch((error: unknown) => {
+    if (!(error instanceof CommanderError)) throw error;
+    // Commander has printed the error. Its exit code 1 is replaced, because 1 means a negative result here (see `EXIT`).
+    process.exitCode = error.exitCode === 0 ? EXIT.ok : EXIT.error;
+  })
+  .finally(() => process.off("beforeExit", failAsUnfinished));

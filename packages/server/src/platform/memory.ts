@@ -82,9 +82,9 @@ export interface Heap {
 /** `process.memoryUsage` reads a file, so it is called again only when V8's own counters have moved by this much. */
 const REMEASURE_BYTES = 1024 * 1024;
 
-/** `bin/sherd.cjs` starts with this, and says why. */
+/** `bin/v8-flags.cjs` starts with this, and says why. */
 const GROWTH_PERCENT_MAX = 300;
-/** Flags would also affect a program that embeds the node. `bin/sherd.cjs` has the same limit for the version. */
+/** Flags would also affect a program that embeds the node. `bin/v8-flags.cjs` has the same limit for the version. */
 const MAY_SET_FLAGS = isMainThread && Number.parseInt(process.versions.node, 10) <= 26;
 
 export class ThreadHeap implements Heap {

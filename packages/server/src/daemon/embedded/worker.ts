@@ -25,4 +25,4 @@ const host: HostProcess = {
 
 const { options } = workerData as WorkerData;
 if (options.temporaryCluster !== undefined) skipSyncsInThisThread();
-await runNode(options, startNode, host);
+void runNode(options, startNode, host);

@@ -1,6 +1,6 @@
 /** The main module of the proxy's thread. `start.ts` is the other side. */
 import { once } from "node:events";
-import { parentPort, workerData } from "node:worker_threads";
+import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { failureOf } from "../failure.ts";
 import { RunningProxy } from "./compose.ts";
 import { proxyConfigOf } from "./config.ts";
@@ -22,15 +22,16 @@ const { settings, sendsLog } = workerData as ProxyWorkerData;
 const log = logFrom(settings.logLevel ?? "info", (line) => {
   if (sendsLog) send({ kind: "log", line });
 });
-try {
+
+async function serve(parent: MessagePort): Promise<never> {
   const warn = (text: string): void => log("warn", text);
   const config = await proxyConfigOf(settings, { label: (name) => name, warn, listenDefault: "127.0.0.1:0" });
   const proxy = await RunningProxy.start(config, log);
   send({ kind: "listening", addresses: proxy.addresses, http: proxy.httpAddress });
   proxy.ready.then(() => send({ kind: "ready" }), fatal);
-  await once(port, "message");
+  await once(parent, "message");
   await proxy.stop();
-  process.exit(0);
-} catch (error) {
-  fatal(error);
+  return process.exit(0);
 }
+
+serve(port).catch(fatal);
