@@ -80,8 +80,8 @@ async function bundle() {
   const build = await rolldown({ ...options, input });
   const { output } = await build.write({
     dir: PROGRAM,
-    entryFileNames: "[name].js",
-    chunkFileNames: "shared/[name]-[hash].js",
+    entryFileNames: "[name].cjs",
+    chunkFileNames: "shared/[name]-[hash].cjs",
     comments: COMMENTS,
     // V8 can load CommonJS with all its functions compiled (bin/code-cache.cjs).
     format: "cjs",
@@ -91,7 +91,6 @@ async function bundle() {
     charset: "ascii",
   });
   await build.close();
-  writeFileSync(join(PROGRAM, "package.json"), '{ "type": "commonjs" }\n');
   const modules = output.flatMap((chunk) => (chunk.type === "chunk" ? Object.keys(chunk.modules) : []));
   writeFileSync(join(PROGRAM, "NOTICE"), noticeOf(modules));
   await bundleLibraries(options);

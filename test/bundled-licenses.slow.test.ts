@@ -19,7 +19,8 @@ const LICENSE_WORDS: Readonly<Record<string, string>> = {
 /** An entry point of the program has the same relative path as the compiled module that it is made from. */
 const entryPoints = (): string[] =>
   readdirSync(pathOf("server/program"), { recursive: true, encoding: "utf8" })
-    .map((file) => pathOf(`server/dist/${file.replace(/\.mjs$/, ".js")}`))
+    .filter((file) => file !== "client.cjs")
+    .map((file) => pathOf(`server/dist/${file.replace(/\.cjs$/, ".js")}`))
     .filter((path) => path.endsWith(".js") && existsSync(path));
 
 const BUNDLES: Readonly<Record<string, () => BuildOptions>> = {

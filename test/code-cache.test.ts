@@ -39,16 +39,16 @@ function newPackage() {
 test("a file runs from its bytecode only if neither has changed", () => {
   const { root, write, node } = newPackage();
   cpSync(CODE_CACHE, join(root, "bin/code-cache.cjs"));
-  write("program/cli/main.js", 'console.log(require("../shared/word.js").word());');
-  write("program/shared/word.js", 'exports.word = () => "old";');
+  write("program/cli/main.cjs", 'console.log(require("../shared/word.cjs").word());');
+  write("program/shared/word.cjs", 'exports.word = () => "old";');
   const call = (code: string) => node("--eval", `require("./bin/code-cache.cjs").${code}`);
-  const run = () => call('load(require.resolve("./program/cli/main.js"))');
+  const run = () => call('load(require.resolve("./program/cli/main.cjs"))');
   expect(run()).toEqual({ printed: "old", accepted: [false, false] });
   call('fill("program")');
   expect(run()).toEqual({ printed: "old", accepted: [true, true] });
 
   // V8 would accept the bytecode, because the source has the same length.
-  write("program/shared/word.js", 'exports.word = () => "new";');
+  write("program/shared/word.cjs", 'exports.word = () => "new";');
   expect(run()).toEqual({ printed: "new", accepted: [true, false] });
 
   const [tag] = readdirSync(join(root, "dist/code-cache"));

@@ -44,7 +44,7 @@ function load(file) {
 /** Adds the missing entries for the scripts in `program`. The caller must have set the flags with which they are loaded. */
 function fill(program) {
   const shared = readdirSync(join(program, "shared")).map((name) => join("shared", name));
-  for (const file of ["cli/main.js", ...shared].map((path) => join(program, path))) {
+  for (const file of ["cli/main.cjs", ...shared].map((path) => join(program, path))) {
     const source = readFileSync(file);
     const path = entryOf(source);
     if (existsSync(path)) continue;

@@ -6,4 +6,4 @@ require("./environment.cjs");
 require("./v8-flags.cjs").setFlagsFor(process.argv[2]);
 
 if (require("./build.cjs").folder() === "dist") void import("../dist/cli/main.js");
-else require("./code-cache.cjs").load(require.resolve("../program/cli/main.js"));
+else require("./code-cache.cjs").load(require.resolve("../program/cli/main.cjs"));

@@ -67,9 +67,12 @@ function patchesOf(mistake: Mistake): TextMistake[] {
   ];
 }
 
+/** `index.cjs` is a bundle of its own, for programs that import sherd. */
+const isScript = (path: string): boolean => path.endsWith(".cjs") && path !== "index.cjs";
+
 /** Returns the bundle's scripts with the patches applied, by their relative paths. */
 function patchedScripts(program: string, patches: readonly TextMistake[]): Map<string, string> {
-  const paths = readdirSync(program, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".js"));
+  const paths = readdirSync(program, { recursive: true, encoding: "utf8" }).filter(isScript);
   const scripts = new Map(paths.map((path) => [path, readFileSync(join(program, path), "utf8")]));
   for (const { find, replace } of patches) {
     let count = 0;

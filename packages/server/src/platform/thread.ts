@@ -13,7 +13,8 @@ const COMPILED = new URL("../../dist/", import.meta.url).href;
 function bundledVersionOf(file: URL): URL {
   if (!file.href.startsWith(COMPILED)) return file;
   const { folder } = createRequire(import.meta.url)("../../bin/build.cjs") as { folder(): "dist" | "program" };
-  return new URL(`../../${folder()}/${file.href.slice(COMPILED.length)}`, import.meta.url);
+  if (folder() === "dist") return file;
+  return new URL(`../../program/${file.href.slice(COMPILED.length).replace(/\.js$/, ".cjs")}`, import.meta.url);
 }
 
 /**
