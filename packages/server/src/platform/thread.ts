@@ -8,13 +8,15 @@ import { Worker, type WorkerOptions } from "node:worker_threads";
 export type ThreadOptions = Omit<WorkerOptions, "argv" | "env" | "eval" | "execArgv">;
 
 const COMPILED = new URL("../../dist/", import.meta.url).href;
+const BUNDLED = new URL("../../program/", import.meta.url).href;
 
-/** Maps a module in `dist` to its bundled version, which starts faster. */
+/** Maps a module to its bundled version, which starts faster. Bundled code names a module as if it were in `program`. */
 function bundledVersionOf(file: URL): URL {
-  if (!file.href.startsWith(COMPILED)) return file;
+  const base = [COMPILED, BUNDLED].find((folder) => file.href.startsWith(folder));
+  if (base === undefined) return file;
   const { folder } = createRequire(import.meta.url)("../../bin/build.cjs") as { folder(): "dist" | "program" };
-  if (folder() === "dist") return file;
-  return new URL(`../../program/${file.href.slice(COMPILED.length).replace(/\.js$/, ".cjs")}`, import.meta.url);
+  if (base === COMPILED && folder() === "dist") return file;
+  return new URL(file.href.slice(base.length).replace(/\.js$/, ".cjs"), BUNDLED);
 }
 
 /**
