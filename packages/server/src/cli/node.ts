@@ -22,14 +22,14 @@ export function register(program: Command): void {
       try {
         const resolved = settingsOf("node", options);
         requireSettings(resolved);
-        const { startNode } = await import("../daemon/compose.ts");
+        const { loadAndStartNode } = await import("../daemon/load-node.ts");
         await runNode(
           {
             ...nodeOptions(resolved.values, options.supervised === true),
             patient: options.patient === true,
             warnings: resolved.warnings,
           },
-          startNode,
+          loadAndStartNode,
         );
       } catch (error) {
         if (!(error instanceof SherdError)) throw error;

@@ -21,3 +21,4 @@ export {
   usesDirectory,
 } from "./lock.ts";
 export { belongsToVolume } from "./volume.ts";
+export { writeZerosAtOnce } from "./zeroed-file.ts";

@@ -1,6 +1,7 @@
-import { constants } from "node:fs";
+import { closeSync, constants, openSync, writev } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
+import { promisify } from "node:util";
 import type { DiskOperations } from "../disk-operations.ts";
 import { skipsSyncs } from "../syncs.ts";
 import type { SystemError } from "./errors.ts";
@@ -61,6 +62,19 @@ export async function createZeroed(
   }
   await step(syncParent(path));
   return true;
+}
+
+/**
+ * Writes a new file of zeros with one request, which proceeds even while this thread is busy. It syncs nothing, and the
+ * file may end early. `bytes` must be a multiple of 1 MiB.
+ */
+export async function writeZerosAtOnce(path: string, bytes: number): Promise<void> {
+  const file = openSync(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (constants.O_DIRECT ?? 0));
+  try {
+    await promisify(writev)(file, Array.from({ length: bytes / zeros().length }, zeros), 0);
+  } finally {
+    closeSync(file);
+  }
 }
 
 /** Makes the creation or removal of a file durable. */

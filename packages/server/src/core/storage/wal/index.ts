@@ -24,8 +24,9 @@
  *
  * The WAL does not interpret entries, know Raft roles, commit anything, cache written entries, or retry a failed write.
  */
-export { indexedEntriesMaxFor } from "./limits.ts";
+export { indexedEntriesMaxFor, LOG_SEGMENT_BYTES } from "./limits.ts";
 export { openLog } from "./log.ts";
 export { encodePosition } from "./position.ts";
 export { type ReadOnlyLog, readLog } from "./read-only.ts";
+export { segmentPath } from "./segments.ts";
 export * from "./types.ts";
