@@ -1,4 +1,7 @@
-/** The frameworks in docs/use/frameworks.md work with what `sherd init` hands out (needs PyPI and npm). */
+/**
+ * The frameworks in docs/use/frameworks.md work with what `sherd init` hands out, for its first client and for a further
+ * one (needs the same as the suite `libraries`).
+ */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,6 +12,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { NO_PYPI, NO_REGISTRY, pythonMissing, run } from "../harness/external-programs.ts";
 import { FakeHost } from "../harness/fake-host.ts";
+import { buildGo, expectAllOk, libraryPath, needLaravel, needSidekiq } from "../harness/libraries.ts";
+import { classPathOf } from "../harness/maven.ts";
+import { installedCopyOf } from "../harness/npm.ts";
+import { pythonWith } from "../harness/pip.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const PAGE = here("../../docs/use/frameworks.md");
@@ -63,6 +70,46 @@ test("Django's cache and sessions, and aiocache", TIMEOUT, async ({ skip }) => {
     const ended = await run(join(venv, "bin", "python"), [here("../compat/python/frameworks.py"), PAGE, url]);
     expect(ended, ended.output).toMatchObject({ code: 0 });
   }
+});
+
+/** Runs a program, whose last argument is a URL, as each client of a new cluster. */
+async function expectOkAsClients(program: string, args: readonly string[], jobs: number): Promise<void> {
+  for (const url of await urlsOfInit()) expectAllOk(await run(program, [...args, url]), jobs);
+}
+
+test("JavaScript: connect-redis, the queues and all others", TIMEOUT, async ({ skip }) => {
+  await expectOkAsClients(execPath, [join(await installedCopyOf(libraryPath(""), skip), "libraries.mjs")], 23);
+});
+
+test.for([
+  { program: "libraries.py", requirements: "requirements.txt", jobs: 9 },
+  { program: "queues.py", requirements: "queues.txt", jobs: 6 },
+  { program: "more.py", requirements: "more.txt", jobs: 4 },
+])("Python: $program", TIMEOUT, async ({ program, requirements, jobs }, { skip }) => {
+  await expectOkAsClients(await pythonWith(libraryPath(requirements), skip), [libraryPath(program)], jobs);
+});
+
+test("Go: redsync, redis_rate, asynq and rueidis", TIMEOUT, async ({ skip }) => {
+  await expectOkAsClients(await buildGo(".", skip), [], 4);
+});
+
+test("Ruby: Sidekiq", TIMEOUT, async ({ skip }) => {
+  await needSidekiq(skip);
+  await expectOkAsClients("ruby", [libraryPath("jobs.rb")], 1);
+});
+
+test("PHP: Laravel", TIMEOUT, async ({ skip }) => {
+  await needLaravel(skip);
+  await expectOkAsClients("php", [libraryPath("laravel.php")], 3);
+});
+
+test.for([
+  { name: "Jedis and Spring Session", folder: "java", program: "Libraries.java", jobs: 2 },
+  { name: "Spring Session's events and Lettuce's cache", folder: "java", program: "Notifications.java", jobs: 2 },
+  { name: "Redisson", folder: "redisson", program: "Uses.java", jobs: 12 },
+])("Java: $name", TIMEOUT, async ({ folder, program, jobs }, { skip }) => {
+  const classPath = await classPathOf(libraryPath(`${folder}/pom.xml`), skip);
+  await expectOkAsClients("java", ["-cp", classPath, libraryPath(`${folder}/${program}`)], jobs);
 });
 
 test("connect-redis with a cluster client", TIMEOUT, async ({ skip }) => {

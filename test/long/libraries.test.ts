@@ -7,34 +7,27 @@
  * Each runs its main documented use in three setups: on the RESP port with one shard, on the RESP port with five
  * shards, and on the cluster port if it accepts a cluster client.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { env, execPath } from "node:process";
-import { fileURLToPath } from "node:url";
 import { RespConnection } from "@sherd/client";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { coordinated } from "../harness/coordinated.ts";
-import { goMissing, NO_MAVEN_CENTRAL, NO_MODULES, type Run, run } from "../harness/external-programs.ts";
+import { run } from "../harness/external-programs.ts";
+import { buildGo, expectAllOk, libraryPath, needLaravel, needSidekiq } from "../harness/libraries.ts";
 import { classPathOf } from "../harness/maven.ts";
 import { installedCopyOf } from "../harness/npm.ts";
 import { pythonWith } from "../harness/pip.ts";
 
-const here = (name: string): string => fileURLToPath(new URL(`../compat/libraries/${name}`, import.meta.url));
 const TIMEOUT = { timeout: 480_000 };
-
-function directory(): string {
-  const made = mkdtempSync(join(tmpdir(), "sherd-libraries-"));
-  onTestFinished(() => rmSync(made, { recursive: true, force: true }));
-  return made;
-}
 
 interface Place {
   readonly host: string;
   readonly port: string;
+  readonly url: string;
   /** The port for cluster clients. */
   readonly clusterPort: string;
+  readonly clusterUrl: string;
   readonly coordinatedRequests: () => Promise<number>;
 }
 
@@ -51,7 +44,9 @@ async function place(shards: number, nodes = 3): Promise<Place> {
   return {
     host: node.host,
     port: `${node.respPort}`,
+    url: `redis://${node.host}:${node.respPort}`,
     clusterPort: `${node.clusterPort}`,
+    clusterUrl: `redis://${node.host}:${node.clusterPort}`,
     coordinatedRequests: () => coordinated(cluster),
   };
 }
@@ -65,24 +60,18 @@ async function empty({ host, port }: Place): Promise<void> {
 
 const SHARDS = 5;
 
-/** Checks that each job has printed a line that reports success. */
-function expectAllOk(ended: Run, jobs: number): void {
-  const lines = ended.output.split("\n").filter((line) => line.startsWith("ok: "));
-  expect({ code: ended.code, ok: lines.length }, ended.output).toEqual({ code: 0, ok: jobs });
-}
-
 test("Node: locks, rate limits, caches, sessions, messages and queues", TIMEOUT, async ({ skip }) => {
-  const cwd = await installedCopyOf(here(""), skip);
-  const { host, port } = await place(1);
-  expectAllOk(await run(execPath, ["libraries.mjs", host, port], { cwd }), 23);
+  const cwd = await installedCopyOf(libraryPath(""), skip);
+  const { url } = await place(1);
+  expectAllOk(await run(execPath, ["libraries.mjs", url], { cwd }), 23);
   const several = await place(SHARDS);
-  expectAllOk(await run(execPath, ["libraries.mjs", several.host, several.port], { cwd }), 23);
+  expectAllOk(await run(execPath, ["libraries.mjs", several.url], { cwd }), 23);
   await empty(several);
   expectAllOk(await run(execPath, ["cluster.mjs", several.host, several.clusterPort], { cwd }), 15);
 });
 
 test("valkey-glide: the standalone and the cluster client", TIMEOUT, async ({ skip }) => {
-  const program = join(await installedCopyOf(here("glide"), skip), "client.mjs");
+  const program = join(await installedCopyOf(libraryPath("glide"), skip), "client.mjs");
   const several = await place(SHARDS);
   for (const [mode, port] of Object.entries({ standalone: several.port, cluster: several.clusterPort })) {
     for (const protocol of ["2", "3"]) {
@@ -93,7 +82,7 @@ test("valkey-glide: the standalone and the cluster client", TIMEOUT, async ({ sk
 });
 
 test("aedes-persistence-redis loses no large message", TIMEOUT, async ({ skip }) => {
-  const program = join(await installedCopyOf(here("aedes"), skip), "queue.mjs");
+  const program = join(await installedCopyOf(libraryPath("aedes"), skip), "queue.mjs");
   const { file, firstNode } = await TestCluster.start({ shards: SHARDS, preset: "redis" });
   expectAllOk(await run(execPath, [program, firstNode.host, ...file.nodes.map(({ respPort }) => `${respPort}`)]), 1);
 });
@@ -110,14 +99,14 @@ async function runPython(
   clusterJobs: number,
   skip: (why: string) => void,
 ): Promise<void> {
-  const python = await pythonWith(here(requirements), skip);
-  const { host, port } = await place(1);
-  expectAllOk(await run(python, [here(name), host, port]), jobs);
+  const python = await pythonWith(libraryPath(requirements), skip);
+  const { url } = await place(1);
+  expectAllOk(await run(python, [libraryPath(name), url]), jobs);
   const several = await place(SHARDS);
-  expectAllOk(await run(python, [here(name), several.host, several.port]), jobs);
+  expectAllOk(await run(python, [libraryPath(name), several.url]), jobs);
   if (clusterJobs === 0) return;
   await empty(several);
-  expectAllOk(await run(python, [here("cluster.py"), several.host, several.clusterPort]), clusterJobs);
+  expectAllOk(await run(python, [libraryPath("cluster.py"), several.host, several.clusterPort]), clusterJobs);
 }
 
 test("Python: locks, rate limits, caches and sessions; with clients for Redis Cluster", TIMEOUT, ({ skip }) =>
@@ -130,70 +119,54 @@ test("Python: arq, channels_redis and redis-om", TIMEOUT, ({ skip }) =>
   runPython("more.txt", { name: "more.py", jobs: 4 }, 0, skip),
 );
 
-async function buildGo(folder: string, skip: (why: string) => void): Promise<string> {
-  const why = await goMissing();
-  if (why !== undefined) skip(`not run: there is no ${why}`);
-  const program = join(directory(), "libraries");
-  const built = await run("go", ["build", "-o", program, folder], { cwd: here("") });
-  if (built.code !== 0 && NO_MODULES.test(built.output)) skip("not run: the modules cannot be fetched here");
-  expect(built, built.output).toMatchObject({ code: 0 });
-  return program;
-}
-
 test("Go: redsync, redis_rate, asynq and rueidis", TIMEOUT, async ({ skip }) => {
   const program = await buildGo(".", skip);
-  const { host, port } = await place(1);
-  expectAllOk(await run(program, [`${host}:${port}`]), 4);
+  const { url } = await place(1);
+  expectAllOk(await run(program, [url]), 4);
   const several = await place(SHARDS);
-  expectAllOk(await run(program, [`${several.host}:${several.port}`]), 4);
+  expectAllOk(await run(program, [several.url]), 4);
   await empty(several);
-  expectAllOk(await run(program, [`${several.host}:${several.clusterPort}`, "cluster"]), 4);
+  expectAllOk(await run(program, [several.clusterUrl, "cluster"]), 4);
 });
 
-/** Runs a program, whose last arguments are the host and the RESP port, with one shard and with several. */
+/** Runs a program, whose last argument is the URL of the RESP port, with one shard and with several. */
 async function expectOkOnBoth(program: string, args: readonly string[], jobs: number): Promise<void> {
   for (const shards of [1, SHARDS]) {
-    const { host, port } = await place(shards);
-    expectAllOk(await run(program, [...args, host, port]), jobs);
+    const { url } = await place(shards);
+    expectAllOk(await run(program, [...args, url]), jobs);
   }
 }
 
 test("Ruby: Sidekiq", TIMEOUT, async ({ skip }) => {
-  if ((await run("sidekiq", ["--version"])).code !== 0) skip("not run: it needs Debian's ruby-sidekiq");
-  await expectOkOnBoth("ruby", [here("jobs.rb")], 1);
+  await needSidekiq(skip);
+  await expectOkOnBoth("ruby", [libraryPath("jobs.rb")], 1);
 });
 
 test("PHP: Laravel's queue, cache and limiter", TIMEOUT, async ({ skip }) => {
-  const probe = await run("php", ["-r", "require 'Illuminate/Queue/autoload.php'; new Redis();"]);
-  if (probe.code !== 0) skip("not run: it needs Debian's php-cli, php-redis and php-laravel-framework");
-  await expectOkOnBoth("php", [here("laravel.php")], 3);
+  await needLaravel(skip);
+  await expectOkOnBoth("php", [libraryPath("laravel.php")], 3);
 });
 
 test("Java: Jedis, Lettuce and Spring Session", TIMEOUT, async ({ skip }) => {
-  if ((await run("mvn", ["--version"])).code !== 0) skip("not run: there is no Maven");
-  const jars = directory();
-  const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
-  const copied = await run("mvn", ["-q", "-B", "-f", here("java/pom.xml"), goal, `-DoutputDirectory=${jars}`]);
-  if (copied.code !== 0 && NO_MAVEN_CENTRAL.test(copied.output)) skip("not run: Maven Central is unreachable here");
-  expect(copied, copied.output).toMatchObject({ code: 0 });
-  await expectOkOnBoth("java", ["-cp", join(jars, "*"), here("java/Libraries.java")], 2);
-  await expectOkOnBoth("java", ["-cp", join(jars, "*"), here("java/Notifications.java")], 2);
+  const classPath = await classPathOf(libraryPath("java/pom.xml"), skip);
+  await expectOkOnBoth("java", ["-cp", classPath, libraryPath("java/Libraries.java")], 2);
+  await expectOkOnBoth("java", ["-cp", classPath, libraryPath("java/Notifications.java")], 2);
 });
 
 test("Java: Redisson", TIMEOUT, async ({ skip }) => {
-  const args = ["-cp", await classPathOf(here("redisson/pom.xml"), skip), here("redisson/Uses.java")];
+  const args = ["-cp", await classPathOf(libraryPath("redisson/pom.xml"), skip), libraryPath("redisson/Uses.java")];
   const single = await place(1);
-  const { host, port, coordinatedRequests } = single;
+  const { url, coordinatedRequests } = single;
   // The scripts of locks publish, but ignore the result, so they must stay on their shard.
-  expectAllOk(await run("java", [...args, "locks", host, port]), 2);
+  expectAllOk(await run("java", [...args, "locks", url]), 2);
   expect(await coordinatedRequests()).toBe(0);
   await empty(single);
-  expectAllOk(await run("java", [...args, host, port]), 13);
+  expectAllOk(await run("java", [...args, url]), 13);
   expect(await coordinatedRequests()).toBeGreaterThan(0);
   const several = await place(SHARDS);
-  expectAllOk(await run("java", [...args, several.host, several.port]), 13);
+  expectAllOk(await run("java", [...args, several.url]), 13);
   await empty(several);
-  expectAllOk(await run("java", [...args, "cluster", several.host, several.clusterPort]), 13);
+  expectAllOk(await run("java", [...args, "cluster", several.clusterUrl]), 13);
 });
 
 /** Runs a program, whose last arguments are the host, the RESP port and the protocol version, in RESP2 and RESP3. */
@@ -206,12 +179,12 @@ async function expectOkInBothProtocols(program: string, args: readonly string[],
 }
 
 test("JSON and Bloom filters: redis-py", TIMEOUT, async ({ skip }) => {
-  const python = await pythonWith(here("json-and-bloom/requirements.txt"), skip);
-  await expectOkInBothProtocols(python, [here("json-and-bloom/client.py")], 3);
+  const python = await pythonWith(libraryPath("json-and-bloom/requirements.txt"), skip);
+  await expectOkInBothProtocols(python, [libraryPath("json-and-bloom/client.py")], 3);
 });
 
 test("JSON and Bloom filters: node-redis", TIMEOUT, () =>
-  expectOkInBothProtocols(execPath, [here("json-and-bloom/client.mjs")], 3),
+  expectOkInBothProtocols(execPath, [libraryPath("json-and-bloom/client.mjs")], 3),
 );
 
 test("JSON and Bloom filters: go-redis", TIMEOUT, async ({ skip }) => {
@@ -219,12 +192,12 @@ test("JSON and Bloom filters: go-redis", TIMEOUT, async ({ skip }) => {
 });
 
 test("JSON and Bloom filters: Jedis", TIMEOUT, async ({ skip }) => {
-  const classPath = await classPathOf(here("java/pom.xml"), skip);
-  await expectOkInBothProtocols("java", ["-cp", classPath, here("json-and-bloom/WithJedis.java")], 3);
+  const classPath = await classPathOf(libraryPath("java/pom.xml"), skip);
+  await expectOkInBothProtocols("java", ["-cp", classPath, libraryPath("json-and-bloom/WithJedis.java")], 3);
 });
 
 test("Node: LangGraph's savers and redis-om's queries", TIMEOUT, async ({ skip }) => {
-  const program = join(await installedCopyOf(here("search"), skip), "main.mjs");
+  const program = join(await installedCopyOf(libraryPath("search"), skip), "main.mjs");
   for (const shards of [1, SHARDS]) {
     const { host, port } = await place(shards, 1);
     expectAllOk(await run(execPath, [program, `redis://${host}:${port}`, "app", "once"]), 5);
@@ -232,10 +205,10 @@ test("Node: LangGraph's savers and redis-om's queries", TIMEOUT, async ({ skip }
 });
 
 test("Python: LangGraph's savers and redis-om's queries", TIMEOUT, async ({ skip }) => {
-  const python = await pythonWith(here("search/requirements.txt"), skip);
+  const python = await pythonWith(libraryPath("search/requirements.txt"), skip);
   const [one, several] = [await place(1, 1), await place(SHARDS, 1)];
   const urls = [one, several].map(({ host, port }) => `redis://${host}:${port}`);
   // By default redis-om uses RESP3, and the savers RESP2. They cannot read what redis-py returns with `protocol=3`.
   for (const [at, url] of [...urls, `${urls[1]}?protocol=2`].entries())
-    expectAllOk(await run(python, [here("search/main.py"), url, `app${at}`, "once"]), 7);
+    expectAllOk(await run(python, [libraryPath("search/main.py"), url, `app${at}`, "once"]), 7);
 });

@@ -12,7 +12,7 @@ import (
 
 // cache uses rueidis with its defaults, which include client-side caching. Another client changes the keys.
 func cache(writer redis.UniversalClient) error {
-	client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: os.Args[1:2]})
+	client, err := rueidis.NewClient(rueidis.MustParseURL(os.Args[1]))
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-# ruby jobs.rb HOST PORT enqueues jobs, and starts a Sidekiq process that loads this file and runs them.
+# ruby jobs.rb URL enqueues jobs, and starts a Sidekiq process that loads this file and runs them.
 require "sidekiq"
 require "sidekiq/api"
 require "timeout"
@@ -43,7 +43,7 @@ if Sidekiq.server?
   Sidekiq::Launcher.prepend(LastHeartbeat)
   Sidekiq.options[:poll_interval_average] = 0.5
 else
-  ENV["REDIS_URL"] = "redis://#{ARGV[0]}:#{ARGV[1]}/0"
+  ENV["REDIS_URL"] = ARGV[0]
   Add.perform_async(0, 1)
   Add.set(queue: "urgent").perform_async(1, 1)
   Add.perform_in(1, 2, 1)

@@ -1,5 +1,5 @@
 <?php
-// php laravel.php HOST PORT uses Laravel's queue and cache with phpredis. The components come from the include path,
+// php laravel.php URL uses Laravel's queue and cache with phpredis. The components come from the include path,
 // where Debian's packages put them.
 foreach (['Bus', 'Cache', 'Container', 'Events', 'Queue', 'Redis'] as $component) {
     require_once "Illuminate/$component/autoload.php";
@@ -33,7 +33,7 @@ class Add
 }
 
 $container = new Container();
-$redis = new RedisManager($container, 'phpredis', ['default' => ['host' => $argv[1], 'port' => (int) $argv[2]]]);
+$redis = new RedisManager($container, 'phpredis', ['default' => ['url' => $argv[1]]]);
 
 // A reserved job returns to the queue after 5 s, and a worker blocks for 1 s.
 $queue = new RedisQueue($redis, 'default', null, 5, 1);

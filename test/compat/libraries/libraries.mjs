@@ -1,4 +1,4 @@
-// node libraries.mjs HOST PORT [NAME...] runs the main documented use of each library, configured as for any Redis.
+// node libraries.mjs URL [NAME...] runs the main documented use of each library, configured as for any Redis.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
@@ -33,19 +33,28 @@ import {
   useSessions,
 } from "./uses.mjs";
 
-const [, , host, port, ...names] = process.argv;
-const place = { host, port: Number(port) };
+const [, , url, ...names] = process.argv;
+const { hostname: host, port, username, password, pathname } = new URL(url);
+/** The settings for libraries that take no URL. */
+const place = { host, port: Number(port), db: Number(pathname.slice(1)), ...(password && { username, password }) };
+/** A user with a password is confined to the database of its URL. */
+const urlOf = (database) => (password ? url : `${url}/${database}`);
 
 const bullMQ = { connection: { ...place, maxRetriesPerRequest: null } };
-const ioredis = () => new Redis(place);
-const nodeRedis = () => createClient({ socket: place }).connect();
+const ioredis = () => new Redis(url);
+const nodeRedis = () => createClient({ url }).connect();
 
 const JOBS = {
+  // It is the first job, because it needs an empty database.
+  async "connect-redis"() {
+    const client = await createClient({ url: urlOf(1) }).connect();
+    await useSessions(new SessionStore({ client }), async () => assert.equal(await client.dbSize(), 2));
+  },
   "redlock 4": () => useRedlock4(ioredis),
   "redlock 5": () => useRedlock5(ioredis, ["resource:a", "resource:b"]),
   async "node-redis cache"() {
     const cache = new BasicClientSideCache({ ttl: 0, maxEntries: 0 });
-    const cached = await createClient({ socket: place, RESP: 3, clientSideCache: cache }).connect();
+    const cached = await createClient({ url, RESP: 3, clientSideCache: cache }).connect();
     const writer = await nodeRedis();
     for (const key of Array.from({ length: 10 }, (_, at) => `cached:${at}`)) {
       for (const value of ["old", "new"]) {
@@ -59,7 +68,7 @@ const JOBS = {
     }
   },
   async "redis-lock"() {
-    const client = createClient4({ socket: place });
+    const client = createClient4({ url });
     await client.connect();
     const lock = createLock(client);
     await countUnder(async (work) => {
@@ -75,13 +84,8 @@ const JOBS = {
     await useExpressLimit(new RedisStore({ sendCommand: (...args) => client.sendCommand(args) }));
   },
   "@fastify/rate-limit": () => useFastifyLimit(ioredis()),
-  async "connect-redis"() {
-    // The sessions have their own database.
-    const client = await createClient({ url: `redis://${host}:${port}/1` }).connect();
-    await useSessions(new SessionStore({ client }), async () => assert.equal(await client.dbSize(), 2));
-  },
   async "Keyv and cache-manager"() {
-    const store = new KeyvRedis(`redis://${host}:${port}/2`);
+    const store = new KeyvRedis(urlOf(2));
     await useCache(new Keyv(store, { namespace: "cache", throwOnErrors: true }));
   },
   // The classic adapter needs its own key, because the streams adapter publishes another format on the default
@@ -96,7 +100,7 @@ const JOBS = {
   "Bull, empty": () => emptyBull({ redis: place }),
   Bull: () => useBull({ redis: place }),
   async "Bee-Queue"() {
-    const queue = new BeeQueue("sums", { redis: place, activateDelayedJobs: true });
+    const queue = new BeeQueue("sums", { redis: { url }, activateDelayedJobs: true });
     queue.process(2, async ({ data: [one, other] }) => one + other);
     const jobs = [0, 1, 2].map((one) => queue.createJob([one, 1]));
     jobs[2].delayUntil(Date.now() + 200);
@@ -105,7 +109,7 @@ const JOBS = {
     assert.deepEqual((await Promise.all(results)).flat(), [1, 2, 3]);
     await queue.close();
   },
-  "node-resque": () => useResque(() => ({ pkg: "ioredis", ...place, database: 0 })),
+  "node-resque": () => useResque(() => ({ pkg: "ioredis", host, port, database: place.db, options: { ...place } })),
   async "redis-om"() {
     // Uses only the features that need neither the JSON module nor the search module.
     const schema = new Schema(

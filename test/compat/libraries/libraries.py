@@ -1,9 +1,10 @@
-"""libraries.py HOST PORT runs the main documented use of each library, configured as for any Redis."""
+"""libraries.py URL runs the main documented use of each library, configured as for any Redis."""
 
 import asyncio
 import sys
 import threading
 import time
+from urllib.parse import urlsplit
 
 import django
 import redis
@@ -11,17 +12,21 @@ from django.conf import settings
 from redis.cache import CacheConfig
 from uses import count_under, run_jobs, use_limits, use_lock, use_and_clear
 
-HOST, PORT = sys.argv[1], int(sys.argv[2])
-URL = f"redis://{HOST}:{PORT}"
+URL = sys.argv[1]
+
+
+def url_of(database):
+    """A user with a password is confined to the database of its URL."""
+    return URL if urlsplit(URL).password else f"{URL}/{database}"
 
 
 def redis_py_lock():
-    use_lock(redis.Redis(HOST, PORT))
+    use_lock(redis.Redis.from_url(URL))
 
 
 def redis_py_cache():
-    cached = redis.Redis(HOST, PORT, protocol=3, cache_config=CacheConfig())
-    writer = redis.Redis(HOST, PORT)
+    cached = redis.Redis.from_url(URL, protocol=3, cache_config=CacheConfig())
+    writer = redis.Redis.from_url(URL)
 
     def lookups():
         return writer.info("commandstats").get("cmdstat_get", {}).get("calls", 0)
@@ -69,7 +74,7 @@ def django_redis():
 def cachelib_cache():
     from cachelib import RedisCache
 
-    use_and_clear(RedisCache(host=HOST, port=PORT, key_prefix="cachelib:", db=3))
+    use_and_clear(RedisCache(host=redis.Redis.from_url(url_of(3)), key_prefix="cachelib:"))
 
 
 def flask_caching():
@@ -77,7 +82,7 @@ def flask_caching():
     from flask_caching import Cache
 
     app = Flask("libraries")
-    cache = Cache(app, config={"CACHE_TYPE": "RedisCache", "CACHE_REDIS_URL": f"{URL}/4"})
+    cache = Cache(app, config={"CACHE_TYPE": "RedisCache", "CACHE_REDIS_URL": url_of(4)})
     with app.app_context():
         use_and_clear(cache)
         calls = []
@@ -91,7 +96,7 @@ def flask_session():
     from flask_session import Session
 
     app = Flask("libraries")
-    app.config.update(SESSION_TYPE="redis", SESSION_REDIS=redis.Redis.from_url(f"{URL}/5"))
+    app.config.update(SESSION_TYPE="redis", SESSION_REDIS=redis.Redis.from_url(url_of(5)))
     Session(app)
 
     @app.get("/")
@@ -104,10 +109,11 @@ def flask_session():
 
 
 def aiocache_cache():
-    from aiocache import RedisCache
+    """It drops the user name of the URL."""
+    from aiocache import Cache
 
     async def use():
-        async with RedisCache(endpoint=HOST, port=PORT, db=6, namespace="app") as cache:
+        async with Cache.from_url(f"{url_of(6)}?namespace=app") as cache:
             await cache.multi_set([["a", "1"], ["b", "2"]], ttl=60)
             assert await cache.multi_get(["a", "b", "c"]) == ["1", "2", None]
             assert await cache.increment("count", 2) == 2

@@ -1,4 +1,4 @@
-// libraries HOST:PORT [cluster] runs the main documented use of each library, optionally with a cluster client.
+// libraries URL [cluster] runs the main documented use of each library, optionally with a cluster client.
 package main
 
 import (
@@ -65,8 +65,15 @@ func limit(client redis.UniversalClient) error {
 }
 
 func main() {
+	options, err := redis.ParseURL(os.Args[1])
+	if err != nil {
+		panic(err)
+	}
 	client := redis.NewUniversalClient(&redis.UniversalOptions{
-		Addrs:         os.Args[1:2],
+		Addrs:         []string{options.Addr},
+		Username:      options.Username,
+		Password:      options.Password,
+		DB:            options.DB,
 		IsClusterMode: len(os.Args) > 2 && os.Args[2] == "cluster",
 	})
 	failed := 0

@@ -1,4 +1,4 @@
-"""more.py HOST PORT is like libraries.py, for libraries that need an older redis-py."""
+"""more.py URL is like libraries.py, for libraries that need an older redis-py."""
 
 import asyncio
 import sys
@@ -11,8 +11,7 @@ from channels_redis.core import RedisChannelLayer
 from channels_redis.pubsub import RedisPubSubChannelLayer
 from redis_om import HashModel, NotFoundError, get_redis_connection
 
-HOST, PORT = sys.argv[1], int(sys.argv[2])
-URL = f"redis://{HOST}:{PORT}/0"
+URL = sys.argv[1]
 
 
 async def arq():
@@ -21,7 +20,7 @@ async def arq():
             raise Retry(defer=0.1)
         return one + other
 
-    settings = RedisSettings(host=HOST, port=PORT)
+    settings = RedisSettings.from_dsn(URL)
     pool = await create_pool(settings)
     jobs = [await pool.enqueue_job("add", number, 1, _defer_by=number / 10) for number in range(3)]
     worker = Worker([func(add, name="add")], redis_settings=settings, poll_delay=0.05, handle_signals=False)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"time"
 
@@ -17,7 +18,11 @@ func queue(client redis.UniversalClient) error {
 	case *redis.ClusterClient:
 		place = asynq.RedisClusterClientOpt{Addrs: known.Options().Addrs}
 	case *redis.Client:
-		place = asynq.RedisClientOpt{Addr: known.Options().Addr}
+		// asynq drops the user name of the URL.
+		var err error
+		if place, err = asynq.ParseRedisURI(os.Args[1]); err != nil {
+			return err
+		}
 	}
 	tasks := asynq.NewClient(place)
 	defer tasks.Close()

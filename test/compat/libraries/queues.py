@@ -1,4 +1,4 @@
-"""queues.py HOST PORT runs tasks with each library that queues work, configured as for any Redis."""
+"""queues.py URL runs tasks with each library that queues work, configured as for any Redis."""
 
 import asyncio
 import operator
@@ -20,8 +20,7 @@ from rq import Queue, SimpleWorker
 from taskiq.api import run_receiver_task
 from taskiq_redis import RedisAsyncResultBackend, RedisStreamBroker
 
-HOST, PORT = sys.argv[1], int(sys.argv[2])
-URL = f"redis://{HOST}:{PORT}/0"
+URL = sys.argv[1]
 SUMS = [1, 2, 3, 4, 5]
 
 
@@ -45,7 +44,7 @@ def celery():
 
 
 def huey():
-    queue = RedisHuey("huey", host=HOST, port=PORT)
+    queue = RedisHuey("huey", url=URL)
     task = queue.task()(add)
     consumer = queue.create_consumer(workers=2, periodic=False, scheduler_interval=1)
     consumer.start()
@@ -85,7 +84,7 @@ def dramatiq_limiters():
 
 def rq():
     """Each result is an entry of a stream."""
-    connection = Redis(host=HOST, port=PORT)
+    connection = Redis.from_url(URL)
     queue = Queue("rq", connection=connection)
     jobs = [queue.enqueue(operator.add, number, 1) for number in range(5)]
     last = queue.enqueue(operator.add, 6, 1, depends_on=jobs)

@@ -1,3 +1,4 @@
+import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -13,14 +14,13 @@ import redis.clients.jedis.Jedis;
 import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.Transaction;
 
-/** java Libraries.java HOST PORT runs the main documented use of Jedis and Spring Session. */
+/** java Libraries.java URL runs the main documented use of Jedis and Spring Session. */
 public class Libraries {
   public static void main(String[] args) {
-    String host = args[0];
-    int port = Integer.parseInt(args[1]);
-    useJedis(host, port);
+    String url = args[0];
+    useJedis(url);
     System.out.println("ok: Jedis");
-    useSpringSession(host, port);
+    useSpringSession(url);
     System.out.println("ok: Spring Session");
   }
 
@@ -28,10 +28,10 @@ public class Libraries {
     if (!Objects.equals(actual, expected)) throw new AssertionError("expected " + expected + ", got " + actual);
   }
 
-  static void useJedis(String host, int port) {
-    try (RedisClient client = RedisClient.create(host, port)) {
+  static void useJedis(String url) {
+    try (RedisClient client = RedisClient.create(URI.create(url))) {
       client.mset("account:a", "20", "account:b", "0");
-      IntStream.range(0, 4).parallel().forEach(worker -> transfer(host, port, 5));
+      IntStream.range(0, 4).parallel().forEach(worker -> transfer(url, 5));
       expect(client.mget("account:a", "account:b"), List.of("0", "20"));
 
       try (var pipeline = client.pipelined()) {
@@ -50,8 +50,8 @@ public class Libraries {
   }
 
   /** Moves one unit at a time with optimistic locking. Without a working WATCH, some updates would be lost. */
-  static void transfer(String host, int port, int units) {
-    try (Jedis jedis = new Jedis(host, port)) {
+  static void transfer(String url, int units) {
+    try (Jedis jedis = new Jedis(URI.create(url))) {
       while (units > 0) {
         jedis.watch("account:a", "account:b");
         List<String> balances = jedis.mget("account:a", "account:b");
@@ -64,8 +64,8 @@ public class Libraries {
   }
 
   /** Uses Spring's defaults: the Lettuce client, and the repository that needs no keyspace notifications. */
-  static void useSpringSession(String host, int port) {
-    var connections = new LettuceConnectionFactory(host, port);
+  static void useSpringSession(String url) {
+    var connections = new LettuceConnectionFactory(LettuceConnectionFactory.createRedisConfiguration(url));
     connections.afterPropertiesSet();
     try {
       var template = new RedisTemplate<String, Object>();

@@ -1,5 +1,4 @@
 import io.lettuce.core.RedisClient;
-import io.lettuce.core.RedisURI;
 import io.lettuce.core.TrackingArgs;
 import io.lettuce.core.support.caching.CacheAccessor;
 import io.lettuce.core.support.caching.ClientSideCaching;
@@ -23,20 +22,19 @@ import org.springframework.session.events.SessionCreatedEvent;
 import org.springframework.session.events.SessionDeletedEvent;
 import org.springframework.session.events.SessionExpiredEvent;
 
-/** java Notifications.java HOST PORT runs Spring Session with its events, and Lettuce's client-side cache. */
+/** java Notifications.java URL runs Spring Session with its events, and Lettuce's client-side cache. */
 public class Notifications {
   public static void main(String[] args) throws InterruptedException {
-    String host = args[0];
-    int port = Integer.parseInt(args[1]);
-    useSessionEvents(host, port);
+    String url = args[0];
+    useSessionEvents(url);
     System.out.println("ok: Spring Session with events");
-    useCache(host, port);
+    useCache(url);
     System.out.println("ok: Lettuce's cache");
   }
 
   /** Sets up what `@EnableRedisIndexedHttpSession` does, which includes turning the notifications on. */
-  static void useSessionEvents(String host, int port) throws InterruptedException {
-    var connections = new LettuceConnectionFactory(host, port);
+  static void useSessionEvents(String url) throws InterruptedException {
+    var connections = new LettuceConnectionFactory(LettuceConnectionFactory.createRedisConfiguration(url));
     connections.afterPropertiesSet();
     var template = new RedisTemplate<String, Object>();
     template.setConnectionFactory(connections);
@@ -48,6 +46,7 @@ public class Notifications {
     }
     BlockingQueue<Object> events = new LinkedBlockingQueue<>();
     var sessions = new RedisIndexedSessionRepository(template);
+    sessions.setDatabase(connections.getDatabase());
     sessions.setApplicationEventPublisher(events::add);
     var listeners = new RedisMessageListenerContainer();
     listeners.setConnectionFactory(connections);
@@ -84,8 +83,8 @@ public class Notifications {
     }
   }
 
-  static void useCache(String host, int port) throws InterruptedException {
-    try (var client = RedisClient.create(RedisURI.create(host, port))) {
+  static void useCache(String url) throws InterruptedException {
+    try (var client = RedisClient.create(url)) {
       var writer = client.connect().sync();
       var cached = new ConcurrentHashMap<String, String>();
       var frontend = ClientSideCaching.enable(CacheAccessor.forMap(cached), client.connect(), TrackingArgs.Builder.enabled());
@@ -98,9 +97,9 @@ public class Notifications {
         }
       }
       // A failover flushes the cache with the same message.
-      writer.flushall();
+      writer.flushdb();
       for (int tries = 0; !cached.isEmpty(); tries += 1) {
-        if (tries == 1000) throw new AssertionError("the cache still has " + cached + " after FLUSHALL");
+        if (tries == 1000) throw new AssertionError("the cache still has " + cached + " after FLUSHDB");
         Thread.sleep(10);
       }
     }

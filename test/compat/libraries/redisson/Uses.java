@@ -2,6 +2,7 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.io.Serializable;
+import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -45,7 +46,7 @@ import org.redisson.client.codec.StringCodec;
 import org.redisson.config.Config;
 import org.redisson.jcache.configuration.RedissonConfiguration;
 
-/** java Uses.java [cluster] HOST PORT runs the main documented uses of Redisson, or with `locks` in place of `cluster` only its locks. */
+/** java Uses.java [cluster] URL runs the main documented uses of Redisson, or with `locks` in place of `cluster` only its locks. */
 public class Uses {
   interface Job {
     void run() throws Exception;
@@ -57,12 +58,13 @@ public class Uses {
   static boolean hasFailed;
 
   public static void main(String[] args) {
-    String address = "redis://" + args[args.length - 2] + ":" + args[args.length - 1];
+    String address = args[args.length - 1];
+    var url = URI.create(address);
     var config = new Config();
     boolean isCluster = args[0].equals("cluster");
     tag = isCluster ? "{tag}" : "";
     if (isCluster) config.useClusterServers().addNodeAddress(address);
-    else config.useSingleServer().setAddress(address);
+    else config.useSingleServer().setAddress(address).setDatabase(url.getPath().isEmpty() ? 0 : Integer.parseInt(url.getPath().substring(1)));
     config.setMinCleanUpDelay(1).setMaxCleanUpDelay(1);
     client = Redisson.create(config);
     run("locks", Uses::locks);
@@ -77,7 +79,8 @@ public class Uses {
     run("collections", Uses::collections);
     run("filters, counters and places", Uses::summaries);
     run("batches and transactions", Uses::transactions);
-    run("functions", Uses::functions);
+    // The clients of `sherd init` may neither restore nor flush functions.
+    if (url.getUserInfo() == null) run("functions", Uses::functions);
     run("keys", Uses::keys);
     System.exit(hasFailed ? 1 : 0);
   }
