@@ -123,6 +123,12 @@ export const SPECIAL: Readonly<Record<string, Example>> = {
       await operator.until(target, async () => expect(await operator.type(scrape)).toMatch(/^sherd_info\{/m));
     }
   },
+  async "monitoring.md: The event log"(operator, [follow]) {
+    await operator.type(`${follow?.trimEnd()} > events.log &`);
+    await operator.redis("acl setuser followed");
+    await operator.until("the event", () => operator.type("grep --quiet followed events.log"));
+    await operator.type("kill $!; wait $! && test -s events.cursor");
+  },
   async "nodes.md: The number of replicas"(operator, blocks) {
     await operator.type(`sherd init setup --add-host e=${ADDRESSES.billing}`);
     await operator.installFolder("e", "billing");
