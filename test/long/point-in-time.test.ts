@@ -1,12 +1,12 @@
 /**
  * Restores from S3 to 20 random times and to before a FLUSHALL are exact, after killed leaders and archivers, reshards
- * and an outage of the store. It prints the archive's lag (needs `weed`).
+ * and an outage of the store. It prints the archive's lag. A waiting archiver takes over by itself (needs `weed`).
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type RespConnection, RespError } from "@sherd/client";
-import { summarizeLatencies } from "@sherd/testkit";
+import { type SherdProcess, summarizeLatencies } from "@sherd/testkit";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { readStore, Store } from "../../packages/server/src/transfer/data/index.ts";
@@ -28,6 +28,7 @@ const TTL_MS = 4_000;
 const CALM_MS = 8_000;
 /** This is longer than the S3 client retries by itself. */
 const OUTAGE_MS = 20_000;
+const TAKEOVER_MS_MAX = 20_000;
 const SCRIPT = `redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2])
 redis.call('SET', KEYS[3], 'x') return redis.call('SET', KEYS[4], 'x', 'PX', ${TTL_MS})`;
 
@@ -175,6 +176,60 @@ test.skipIf(!hasSeaweedFs)(
 
     const file = join(newDirectory(), "restored.jsonl");
     for (const atMs of fc.sample(fc.noBias(fc.integer({ min: fromMs, max: toMs })), RESTORES)) {
+      await archive.restore("--at", new Date(atMs).toISOString(), "--output", file, "--replace");
+      checkState(readFileSync(file, "utf8"), transfers, atMs);
+    }
+    const verified = await archive.run("backup", "--verify");
+    expect(verified.code, verified.output).toBe(0);
+  },
+);
+
+test.skipIf(!hasSeaweedFs)(
+  "a waiting archiver takes over on S3 from one that hangs or dies, and leaves no gap",
+  { timeout: 600_000 },
+  async () => {
+    const s3 = await startSeaweedFs();
+    onTestFinished(() => s3.stop());
+    const cluster = await TestCluster.start({ shards: 3 });
+    const [node, archive] = [await dial(cluster, "node-1"), new TestArchive(cluster, `${s3.url}/bank`, s3.env)];
+    expect(await node.call(["MSET", ...ACCOUNTS.flatMap((account) => [account, `${BALANCE}`])])).toBe("OK");
+    const transfers: Transfer[] = [];
+    const stopTeller = repeat(40, () => transferOnce(node, transfers));
+    const standsBy = (archiver: SherdProcess, times: number) =>
+      expect.poll(() => archiver.output.match(/standing by/g) ?? [], { timeout: 60_000 }).toHaveLength(times);
+    const takesOver = async (archiver: SherdProcess): Promise<void> => {
+      const before = archiver.output.length;
+      await expect.poll(() => archiver.output.slice(before), { timeout: 60_000 }).toContain("continuing timeline 1");
+      await archive.caughtUp();
+    };
+    const first = archive.follow();
+    const timesMs = [await archive.caughtUp()];
+    const second = archive.follow();
+    await standsBy(second, 1);
+    await sleep(TAKEOVER_MS_MAX);
+    expect(second.output, "it waits while the first one works").not.toContain("timeline");
+
+    process.kill(first.pid, "SIGSTOP");
+    timesMs.push(Date.now() + 3 * MARGIN_MS);
+    await takesOver(second);
+    // The store must refuse the segment that the first one writes when it wakes up.
+    process.kill(first.pid, "SIGCONT");
+    await standsBy(first, 1);
+    expect(first.output).toContain("another process has taken over");
+    timesMs.push(await archive.caughtUp());
+    expect(second.output).not.toContain("another process has taken over");
+
+    await second.signal("SIGKILL");
+    timesMs.push(Date.now() + 3 * MARGIN_MS);
+    await takesOver(first);
+    await stopTeller();
+    await sleep(MARGIN_MS);
+    timesMs.push(await archive.caughtUp());
+    expect(await first.signal("SIGTERM")).toEqual({ code: 0, signal: null });
+
+    expect((await archive.restore("--list")).match(/^\d+(?= +\d{4}-)/gm)).toEqual(["1"]);
+    const file = join(newDirectory(), "restored.jsonl");
+    for (const atMs of timesMs) {
       await archive.restore("--at", new Date(atMs).toISOString(), "--output", file, "--replace");
       checkState(readFileSync(file, "utf8"), transfers, atMs);
     }
