@@ -72,7 +72,7 @@ test("a cluster with TLS forms and serves local programs, and one without says w
   for (const child of [archiver, proxy, ...nodes]) expect((await child.signal("SIGTERM")).code, child.output).toBe(0);
 });
 
-test("a node and a proxy listen on all local addresses of a name, and count each as exposed", async (context) => {
+test("a node, a proxy and a host agent listen on all local addresses of a name, and count each as exposed", async (context) => {
   const directory = newDirectory();
   const namespace = await newNamespace(context);
   await shell(namespace, "ip address add 10.0.0.1/32 dev lo");
@@ -80,7 +80,7 @@ test("a node and a proxy listen on all local addresses of a name, and count each
   // Without IPv6, a second IPv4 address shows the same.
   const second = hasIpv6 ? "::1" : "127.0.0.2";
   const hosts = join(directory, "hosts");
-  const names = [`127.0.0.1 localhost db mixed`, `${second} db`, "10.0.0.9 db", "10.0.0.1 mixed"];
+  const names = [`127.0.0.1 localhost db agent mixed`, `${second} db agent`, "10.0.0.9 db", "10.0.0.1 mixed"];
   writeFileSync(hosts, `${names.join("\n")}\n`);
   const script = `mount --bind ${hosts} /etc/hosts && RESOLV_MULTI=on exec "$@"`;
   const host = [...namespace, "unshare", "--mount", "sh", "-c", script, "-"];
@@ -100,12 +100,14 @@ test("a node and a proxy listen on all local addresses of a name, and count each
   const listen = ["--listen", "db:6380", "--listen", "127.0.0.1:6380", "--http-listen", "db:0"];
   const proxy = start(host, ...proxyArgs, ...listen);
   await expect.poll(() => proxy.output, SLOWLY).toContain("listening on db:6380");
+  const agent = start(host, "machine", "--storage", newDirectory(), "--host", "agent", "--port", "7200");
+  await expect.poll(() => agent.output, SLOWLY).toContain("Listening on agent:");
   const sockets = (await shell(host, "ss -Hltn")).match(/\S+:\d+/g) ?? [];
   const portsOn = (address: string): string[] =>
     sockets
       .flatMap((socket) => (socket.replace(/[[\]]|:\d+$/g, "") === address ? socket.replace(/.*:/, "") : []))
       .sort();
-  expect(portsOn("127.0.0.1")).toHaveLength(7);
+  expect(portsOn("127.0.0.1")).toHaveLength(8);
   expect(portsOn(second)).toEqual(portsOn("127.0.0.1"));
   expect(proxy.output).toContain("not listening on 10.0.0.9");
 

@@ -1,6 +1,6 @@
 /**
- * Turns a host into the addresses to bind, for all ports of nodes and proxies. Given a name, Node binds only its first
- * address, and a client that tries only another one, as Java's do, is refused.
+ * Turns a host into the addresses to bind, for the ports of nodes, proxies and host agents. Given a name, Node binds only
+ * its first address, and a client that tries only another one, as Java's do, is refused.
  */
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { SherdError } from "../../core/base/index.ts";
 import { type Front, type ListenOptions, openHttp } from "../../front/index.ts";
 import { describeIssues } from "../../planning/cluster-file.ts";
+import { freePortOn, localAddressesOf } from "../local-addresses.ts";
 import type { HostAgent } from "./host-agent.ts";
 import {
   type AgentCall,
@@ -41,8 +42,8 @@ export interface AgentServiceOptions extends ListenOptions {
 /** The read-only requests. */
 const READ_ONLY_CALLS: ReadonlySet<AgentCall> = new Set<AgentCall>(["list", "logs"]);
 
-/** Rejects with the same errors as `listen`. */
-export function openAgentService(machine: HostAgent, options: AgentServiceOptions): Promise<Front> {
+/** Listens on all local addresses of the host. Rejects with the same errors as `listen`. */
+export async function openAgentService(machine: HostAgent, options: AgentServiceOptions): Promise<Front> {
   const handlers: Handlers = {
     list: () => machine.list(),
     add: (args) => machine.add(args),
@@ -55,9 +56,24 @@ export function openAgentService(machine: HostAgent, options: AgentServiceOption
     logs: (args) => machine.logs(args),
     shutdown: async ({ nodes }) => ({ stopped: nodes ? await machine.stopAll() : 0 }),
   };
-  return openHttp({ ...options, what: "machine", connectionsMax: CONNECTIONS_MAX }, (request, response) => {
-    void respond(handlers, request, response, options);
-  });
+  const hosts = await localAddressesOf(options.host, (warning) => options.print(`warning: ${warning}`));
+  let port = options.port === 0 && hosts.length > 1 ? await freePortOn(hosts) : options.port;
+  const fronts: Front[] = [];
+  const close = async (): Promise<void> => void (await Promise.all(fronts.map((front) => front.close())));
+  try {
+    for (const host of hosts) {
+      const front = await openHttp(
+        { ...options, host, port, what: "machine", connectionsMax: CONNECTIONS_MAX },
+        (request, response) => void respond(handlers, request, response, options),
+      );
+      fronts.push(front);
+      port = front.port;
+    }
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { host: options.host, port, close };
 }
 
 async function respond(
