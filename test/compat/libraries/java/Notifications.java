@@ -96,10 +96,11 @@ public class Notifications {
           Thread.sleep(10);
         }
       }
-      // A failover flushes the cache with the same message.
-      writer.flushdb();
+      // A failover flushes the cache with the same message. The clients of `sherd init` may not send FLUSHALL.
+      if (url.contains("@")) writer.flushdb();
+      else writer.flushall();
       for (int tries = 0; !cached.isEmpty(); tries += 1) {
-        if (tries == 1000) throw new AssertionError("the cache still has " + cached + " after FLUSHDB");
+        if (tries == 1000) throw new AssertionError("the cache still has " + cached + " after the flush");
         Thread.sleep(10);
       }
     }
