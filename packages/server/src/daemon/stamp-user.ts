@@ -5,5 +5,8 @@ import type { UserInfo } from "../core/replication/cluster/index.ts";
  */
 export const STAMP_USER = "sherd:setup";
 
+/** Every cluster of `sherd init` begins with these users, so they identify one that has no stamp yet. */
+export const SERVICE_USERS = { operator: "operator", backup: "backup", proxy: "proxy" } as const;
+
 /** The ACL files of such a cluster's nodes may be of any age, so they only provide the users of a new cluster. */
 export const isChangedBySetup = (users: readonly UserInfo[]): boolean => users.some(({ name }) => name === STAMP_USER);

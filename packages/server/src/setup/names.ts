@@ -1,11 +1,12 @@
 /** The names of hosts and clients, which share one directory. */
 import { SherdError } from "../core/base/index.ts";
+import { SERVICE_USERS } from "../daemon/stamp-user.ts";
 import { describeIssues, nameSchema } from "../planning/cluster-file.ts";
 
-export const OPERATOR = "operator";
+export const OPERATOR: string = SERVICE_USERS.operator;
 export const FIRST_CLIENT = "app";
-export const BACKUP_USER = "backup";
-export const PROXY_USER = "proxy";
+export const BACKUP_USER: string = SERVICE_USERS.backup;
+export const PROXY_USER: string = SERVICE_USERS.proxy;
 /** `sherd setup rotate` takes this name beside those of users. */
 export const CA = "ca";
 

@@ -38,6 +38,11 @@ test.for([
   ["keeps a user without passwords so", ["user u on +set"], "on +get"],
   ["keeps a user off", [`user u off ${OLD}`], `off ${OLD} +get`],
   ["gives no password to a user that a changed cluster lacks", [`user sherd:setup off ${NEW}`], "on +get"],
+  [
+    "gives no password to a user that a new cluster of sherd init lacks",
+    ["operator", "backup", "proxy"].map((name) => `user ${name} on ${NEW}`),
+    "on +get",
+  ],
 ] as const)("a restore %s, and stores no stamp", async ([, inForce, rules]) => {
   const { store, sent } = target(inForce);
   await restoreUsers(store, [`user sherd:setup off ${OLD}`, `user u on ${OLD} +get`]);
@@ -64,4 +69,14 @@ test("a refused rule in a file ends the import before its keys", async () => {
   const run = async (users: boolean) => transfer(fileSource(await openInput(file)), { users }, sink, options);
   await expect(run(true)).rejects.toThrow(/export.jsonl:\d+: the user u is refused: .*out of range/);
   await expect(run(false)).resolves.toMatchObject({ users: { found: 1, stored: 0 } });
+});
+
+test("a transfer into a cluster keeps a rotated password", async () => {
+  const writer = { end: async () => {}, written: nothingWritten() } as unknown as Writer;
+  const open = vi.spyOn(Writer, "open").mockResolvedValue(writer);
+  onTestFinished(() => open.mockRestore());
+  const { store, sent } = target([`user u on ${NEW}`]);
+  const source = { extras: { users: [`user u on ${OLD} +get`] }, read: async () => ({}) };
+  await transfer(source, { users: true }, storeSink(store, { existing: "replace" }), { monitor: {} as Monitor });
+  expect(sent.at(-1)).toBe(`ACL SETUSER u reset on ${NEW} +get`);
 });
