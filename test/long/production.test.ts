@@ -82,7 +82,7 @@ test("the console opens with the page's CA, and no port serves data without a pa
   expect(await operator.type(`${curl} --fail ${url}`)).toMatch(/<title>sherd/);
   expect(await operator.type(code)).toBe("401");
   expect(await operator.type(`${code} --user "${user}:$(cat ${password})"`)).toBe("200");
-  const direct = `redis-cli -h ${ADDRESSES.a} --tls --cacert app/ca.pem --cert app/proxy.pem --key app/proxy.key`;
+  const direct = `sudo "$(command -v redis-cli)" -h ${ADDRESSES.a} --tls --cacert app/ca.pem --cert /etc/sherd/proxy.pem --key /etc/sherd/proxy.key`;
   for (const cli of ["redis-cli", direct]) expect(await lab.output("app", `${cli} dbsize`)).toMatch(/^NOAUTH/);
 });
 
