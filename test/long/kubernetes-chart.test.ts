@@ -447,7 +447,7 @@ async function restoreBy(env: Readonly<Record<string, string>>, body: () => Prom
   return job;
 }
 
-test("a restore that has lost its connection still adds the Secret's password", async () => {
+test("a restore that has lost its connection still records its end", async () => {
   const { call, env } = await startNode();
   const job = await restoreBy(env, async () => {
     await call("CLIENT KILL TYPE normal");
@@ -456,7 +456,7 @@ test("a restore that has lost its connection still adds the Secret's password", 
     await call("ACL SETUSER default resetpass >old");
   });
   expect(job).toEqual(PASSED);
-  expect([await call("AUTH old"), await call("AUTH secret")]).toEqual(["OK", "OK"]);
+  expect(await call("ACL GETUSER sherd-restore-unfinished")).toBeNull();
 });
 
 test("a restore that is locked out at its end says that the data is complete", async () => {

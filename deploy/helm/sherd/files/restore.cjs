@@ -2,7 +2,7 @@
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
 const { setTimeout: sleep } = require("node:timers/promises");
-const { ARCHIVER_POLL_MS, Connection, hashOf, main, RESTORE_MARKER, Unreachable } = require("./sherd.cjs");
+const { ARCHIVER_POLL_MS, Connection, main, RESTORE_MARKER, Unreachable } = require("./sherd.cjs");
 
 /** The pods may have to wait for new hosts and volumes. This is the longest wait that `sherd wait` allows. */
 const READY_S_MAX = 86_400;
@@ -36,7 +36,7 @@ async function signedIn(action) {
 
 const ping = () => signedIn((open) => open.call("PING"));
 
-/** Replaces a lost connection at once, because the password may stop working when the restore ends with the users. */
+/** Replaces a lost connection at once, because the restore ends with the users, and may turn the default user off. */
 async function staySignedInDuring(work) {
   const ended = Promise.allSettled([work]);
   while (!(await Promise.race([ended, sleep(SERVICE_POLL_MS)]))) {
@@ -59,16 +59,7 @@ main(async () => {
   await sleep(3 * ARCHIVER_POLL_MS);
   const restore = run("restore", ...args);
   await staySignedInDuring(restore);
-  // The restored default user has its old password. An open connection stays signed in, and adds that of the Secret.
-  const failure =
-    SHERD_PASSWORD && args.includes("--users")
-      ? await signedIn((open) => open.changeUser(`#${hashOf(SHERD_PASSWORD)}`)).catch((error) => error)
-      : undefined;
   await restore;
-  if (failure !== undefined) {
-    throw new Error(`The data has been restored, but the password of auth.existingSecret has not been added. ${failure.message}
-End the restore with restore.acceptUnfinished=true, and with auth.previousSecret set to a Secret that has the restored password.`);
-  }
   try {
     // All data is now that of a backup. The check tells by this record that the Job has run.
     await change("SHERD.LASTBACKUP", "NOW");
