@@ -179,6 +179,18 @@ test("a tracked key is not invalidated by a key of that name in another user's d
   expect(change(0b10)).toEqual([invalidation(["k"])]);
 });
 
+test("a change in another database does not hide one that has outdated a read in flight", () => {
+  const { client, node } = opened();
+  for (const line of ["SELECT 1", "CLIENT TRACKING ON"]) ask(client, line);
+  node.manual = true;
+  client.send("GET", "k");
+  for (const databases of [0b10, 0b01]) node.keyChanges.listener?.changed([["k", NO_WRITER, databases]]);
+  node.iterate();
+  node.answerAll();
+  node.iterate();
+  expect(client.take()).toEqual([null, invalidation(["k"])]);
+});
+
 test("a user can be allowed to add keyspace notifications, and nothing else", () => {
   const { admin, client } = opened("+@all -@admin +config|set|notify-keyspace-events");
   ask(admin, "CONFIG SET notify-keyspace-events Kl");
