@@ -160,6 +160,18 @@ test("tracking in the mode BCAST names only the keys of the user's databases", (
   expect(client.take()).toEqual([invalidation(null)]);
 });
 
+test.each(["AUTH c p", "HELLO 3 AUTH c p"])("after %s with other databases, BCAST drops the cache", (line) => {
+  const { admin, client, node } = opened();
+  ask(admin, "ACL SETUSER c on >p +@all db=3");
+  ask(client, "CLIENT TRACKING ON BCAST");
+  const flushes = (): number => {
+    client.send(...line.split(" "));
+    node.iterate();
+    return client.take().filter((reply) => Array.isArray(reply) && reply[1] === "invalidate").length;
+  };
+  expect([flushes(), flushes()]).toEqual([1, 0]);
+});
+
 test("a tracked key is not invalidated by a key of that name in another user's database", () => {
   const { admin, client, node } = opened();
   const change = (databases: number) => {

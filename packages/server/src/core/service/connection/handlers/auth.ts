@@ -1,5 +1,5 @@
 import { latin1Bytes } from "../../../base/index.ts";
-import { DEFAULT_USER, type User } from "../../../execution/acl/index.ts";
+import { DEFAULT_USER, databasesOf, type User } from "../../../execution/acl/index.ts";
 import {
   bulkText,
   type ErrorReply,
@@ -73,7 +73,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
   const mayBeAnonymous = shared.access.isAnonymousAccessUnknown || (isDiscoveryOpen(client, shared) && !withPorts);
   if (user === undefined && !mayBeAnonymous) return HELLO_UNAUTHENTICATED;
   // The connection changes only after all arguments have been validated.
-  client.user = user;
+  changeUser(client, user);
   client.passwordHash = passwordHash;
   client.resp = version;
   if (withPorts) client.knowsSherd = true;
@@ -110,6 +110,12 @@ function portFields({ node, serverInfo }: SharedState): [string, Reply][] {
   ];
 }
 
+function changeUser(client: Client, user: User | undefined): void {
+  const hasOtherDatabases = databasesOf(user) !== databasesOf(client.user);
+  client.user = user;
+  if (hasOtherDatabases) client.tracker?.onOtherDatabases();
+}
+
 function auth(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
   if (args.length > 2) return SYNTAX_ERROR;
   const { access } = shared;
@@ -120,7 +126,7 @@ function auth(args: readonly Uint8Array[], client: Client, shared: SharedState):
   const name = second === undefined ? latin1Bytes(DEFAULT_USER) : first;
   const result = authenticate(client, shared, name, second ?? first);
   if (isError(result)) return result;
-  client.user = result;
+  changeUser(client, result);
   client.passwordHash = access.secrets.sha256Hex(second ?? first);
   return OK;
 }
