@@ -35,7 +35,7 @@ export interface ClusterStatus extends ProductionSummary {
   /** True if a node replied as the leader for every group. */
   readonly ok: boolean;
   readonly clusterId: string;
-  /** The id at the bootstrap. Undefined until the first change of the members, which assigns a new `clusterId`. */
+  /** The id at the bootstrap. The first change of the members assigns a new `clusterId`. Only `askCluster` sets it. */
   readonly firstClusterId?: string | undefined;
   readonly mapVersion: number;
   /** True while replicas are being added, moved or removed after a membership change. */
@@ -246,7 +246,6 @@ export function summarize(
   return {
     ok,
     clusterId: map.clusterId,
-    firstClusterId: map.membership?.firstId,
     mapVersion: map.version,
     copies: summarizeCopies(map, groups, replies),
     rebalancing: rebalancing || replication.pending.some(({ learners }) => learners > 0),

@@ -154,8 +154,9 @@ test("a node with the cluster's old id is a member, but a foreign node at a memb
     await serve(() => ({ ...answer(2, () => ({ clusterId: foreign }))(), firstClusterId: foreign })),
   ];
   map = bootstrapPlan(fileWith(ports));
-  const { nodes } = await askCluster("127.0.0.1", ports[0] as number);
+  const { nodes, ...status } = await askCluster("127.0.0.1", ports[0] as number);
   expect(nodes.map((node) => node.state)).toEqual(["ready", "ready", "unreachable"]);
+  expect(status).toMatchObject({ clusterId: renamed, firstClusterId: map.clusterId });
 });
 
 test("a closed port or a foreign server gives a clear error", async () => {

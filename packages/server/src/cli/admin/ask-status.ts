@@ -162,7 +162,7 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
   });
   const indirect = await Promise.all([...noReplyReasons.keys()].map((id) => askThrough(reached, id, options)));
   for (const reply of indirect) if (reply !== undefined) replies.set(reply.id, reply);
-  return summarize(newest, replies, noReplyReasons);
+  return { ...summarize(newest, replies, noReplyReasons), firstClusterId: originalIdOf(first) };
 }
 
 /** Returns undefined if no node can fetch the status. */
