@@ -5,7 +5,7 @@ import { world } from "../testing/world.ts";
 import { concernsKeys } from "./database.ts";
 
 const REFUSED = /^-ERR DB index is out of range: there are databases 0 to 15/;
-const NO_KEYS = /^-ERR no such database: .* send SELECT 0/;
+const NO_KEYS = /^-ERR no such database: .* SELECT a database that/;
 
 /** Sets up a store in which another client uses database 0. */
 function opened(redirect = false): { client: FakeClient; node: ReturnType<typeof world>["node"] } {

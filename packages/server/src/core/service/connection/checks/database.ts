@@ -21,7 +21,7 @@ const OUT_OF_RANGE = err(
 /** The error for a command on keys after a failed SELECT. */
 export const NO_DATABASE_SELECTED: ErrorReply = err(
   "no such database: the connection's last SELECT failed, so commands on keys are refused. Correct the " +
-    "number in the client's URL or settings, or send SELECT 0",
+    "number in the client's URL or settings, or SELECT a database that the user may access",
 );
 
 /** Parses the argument of SELECT. */
