@@ -27,6 +27,7 @@ const SLOW = "**/*.slow.test.ts";
 const TIMED_SLOW = "**/*.timed.slow.test.ts";
 /** These tests take too long for CI, or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
+const LONG_UNIT = "packages/*/src/**/*.long.test.ts";
 /**
  * These timeouts only catch stuck tests. They are generous because one sync can take half a second on a shared host.
  */
@@ -98,8 +99,9 @@ export default defineConfig({
     expect: { poll: { timeout: 60_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
     projects: [
-      inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: [SLOW] }),
+      inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: [SLOW, LONG_UNIT] }),
       inProcess("slow-unit", { include: [`packages/*/src/${SLOW}`] }),
+      inProcess("long-unit", { include: [LONG_UNIT] }),
       onProcesses("slow-e2e", 1, { include: [`test/${SLOW}`], exclude: [TIMED_SLOW], env: COMPILE_CACHE }),
       onProcesses("slow-timed", 2, { include: [`test/${TIMED_SLOW}`], maxWorkers: 1 }),
       onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [TIMED, SLOW, LONG], env: COMPILE_CACHE }),

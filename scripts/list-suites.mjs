@@ -13,3 +13,4 @@ for (const file of files.sort()) {
     console.log(`${file.split(".")[0]}\n    ${summary.replaceAll("\n * ", "\n    ").trim()}`);
   }
 }
+console.log("packages\n    The files *.long.test.ts in the packages: simulations of speed, availability and features.");

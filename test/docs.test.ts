@@ -100,5 +100,5 @@ test("the index lists every page of the manual but the formats, which have their
 test("`npm run suites` describes every long suite", () => {
   const listing = execFileSync(process.execPath, [join(root, "scripts/list-suites.mjs")], { encoding: "utf8" });
   const suites = readdirSync(join(root, "test/long")).filter((name) => name.endsWith(".test.ts"));
-  expect(listing.match(/^\S+(?=\n +\S)/gm)).toEqual(suites.sort().map((name) => name.split(".")[0]));
+  expect(listing.match(/^\S+(?=\n +\S)/gm)).toEqual([...suites.sort().map((name) => name.split(".")[0]), "packages"]);
 });

@@ -1,4 +1,5 @@
 import { commandOfSeed, EXPECTED_PROBES } from "@sherd/sim/verdicts";
+import { filterOfSuite } from "./checkout.ts";
 import type { Release } from "./release.ts";
 import { hasPassed, hasRun, idOf, KINDS, type Kind, type Task } from "./round.ts";
 import { isSimulation } from "./schedule.ts";
@@ -17,7 +18,7 @@ function commandOfSearch({ name, attempts }: Task): string {
 }
 
 const COMMANDS: Record<Kind, (task: Task) => string> = {
-  suite: ({ name, propertySeed }) => `SHERD_PROPERTY_SEED=${propertySeed} npm run long -- test/long/${name}.test.ts`,
+  suite: ({ name, propertySeed }) => `SHERD_PROPERTY_SEED=${propertySeed} npm run long -- ${filterOfSuite(name)}`,
   properties: ({ name }) => `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit`,
   seed: ({ name }) => commandOfSeed(Number(name)),
   regression: commandOfSearch,

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { propertyTestFiles, ROOT } from "./checkout.ts";
+import { filterOfSuite, propertyTestFiles, ROOT } from "./checkout.ts";
 import type { Result, Task } from "./round.ts";
 
 const VITEST = join(ROOT, "node_modules", "vitest", "vitest.mjs");
@@ -12,7 +12,7 @@ const RUN_MS_MAX = 90 * 60_000;
 /** Runs a long suite, or the property tests with one seed, and writes the output to the file `log`. */
 export async function runVitest({ kind, name, propertySeed }: Task, log: string): Promise<Result> {
   const args =
-    kind === "suite" ? ["--project=long*", `test/long/${name}.test.ts`] : ["--project=*unit", ...propertyTestFiles()];
+    kind === "suite" ? ["--project=long*", filterOfSuite(name)] : ["--project=*unit", ...propertyTestFiles()];
   const output = openSync(log, "w");
   const child = spawn(process.execPath, [VITEST, "run", ...args], {
     cwd: ROOT,

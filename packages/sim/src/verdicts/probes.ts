@@ -28,11 +28,11 @@ const EXEMPT_PROBES: Partial<Record<CoverageProbe, Exemption>> = {
   },
   "index: search refused under overload": {
     reason: "A search would have to wait for its turn for most of its 30 s.",
-    testedIn: "../../sim/src/search/load.slow.test.ts",
+    testedIn: "../../sim/src/search/load.long.test.ts",
   },
   "index: search waits for memory": {
     reason: "The searches of a node would have to hold 1 GiB.",
-    testedIn: "../../sim/src/search/load.slow.test.ts",
+    testedIn: "../../sim/src/search/load.long.test.ts",
   },
   "store: duplicate chunk": {
     reason: "A chunk is resent only if it was being written when the transfer was interrupted.",
