@@ -57,10 +57,10 @@ function patchesOf(mistake: Mistake): TextMistake[] {
       const text = (bytes) => new TextDecoder().decode(bytes);
       const matches = (args) => args.some((arg) => text(arg) === ${JSON.stringify(mistake.key)});
       declaration = { ...original, ${EFFECTS[mistake.effect]} };
-      (defineCommand.planted ??= []).push(${name});
+      (globalThis.plantedCommands ??= []).push(${name});
     }`;
   const verify = `
-    if (!defineCommand.planted?.includes(${name})) throw new Error("cannot plant a mistake in the command " + ${name});`;
+    if (!globalThis.plantedCommands?.includes(${name})) throw new Error("cannot plant a mistake in the command " + ${name});`;
   return [
     { find: DEFINE_COMMAND, replace: DEFINE_COMMAND + plant },
     { find: AFTER_DECLARATIONS, replace: AFTER_DECLARATIONS + verify },
