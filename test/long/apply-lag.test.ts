@@ -1,3 +1,4 @@
+/** A node whose replica lags in applying says so, and is not ready. */
 import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import type { NodeStatus } from "../../packages/server/src/core/node/index.ts";

@@ -1,3 +1,4 @@
+/** Scripts count the subscribers of all nodes, as they do on Valkey. */
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
