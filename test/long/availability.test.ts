@@ -8,6 +8,6 @@ const SIMULATOR = fileURLToPath(new URL("../../packages/sim/dist/main.js", impor
 
 test("six seeds pass, and 30 % of their time is judged", async () => {
   const options = ["--profile", "availability", "--seed", "4", "--seeds", "6", "--min-judged", "30"];
-  const { code, output } = await run(execPath, [SIMULATOR, ...options]);
+  const { code, output } = await run(execPath, [SIMULATOR, ...options], { timeoutMs: 590_000 });
   expect(code, output).toBe(0);
 });

@@ -12,7 +12,10 @@ test.each(["shard", "coordinator"])("a write on the %s names its writer, unless 
   for (const line of ["set key 1 px 1", "hsetex hash px 1 fields 1 f 1"]) cluster.direct(line);
   cluster.clock.nowMs += 10;
   const changes: string[] = [];
-  shard.machine.observeChanges({ changed: (key, writer) => changes.push(`${latin1(key)} ${writer}`), allChanged() {} });
+  shard.machine.observeChanges({
+    changed: (_, key, writer) => changes.push(`${latin1(key)} ${writer}`),
+    allChanged() {},
+  });
   for (const line of ["incr key", "hincrby hash f 1", "incr key"]) {
     const request = { ...(parse(line.split(" ")) as Parsed), writer: "me" };
     if (where === "shard") shard.apply(request.spec.opcode, request.slot, request.args, undefined, request.writer);

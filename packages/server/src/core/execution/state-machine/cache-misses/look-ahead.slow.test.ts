@@ -137,7 +137,7 @@ test("a look-ahead changes no row, id, counter or script, and tells nobody of it
     const shard = new Shard([...QUEUE, "set {ccg}hot 1"], { events: sink });
     const { machine, keyspace, world } = shard.replica;
     const changed: unknown[] = [];
-    machine.observeChanges({ changed: (key) => void changed.push(key), allChanged: () => void changed.push("all") });
+    machine.observeChanges({ changed: (_, key) => void changed.push(key), allChanged: () => void changed.push("all") });
     const entry = shard.log.add(
       "hincrby {ccg}job1 data 1",
       "incr {ccg}hot",
