@@ -66,6 +66,8 @@ const JOBS = {
         }
       }
     }
+    // A proxy disconnects a caching client while its node runs a long script, as a later job does.
+    cached.destroy();
   },
   async "redis-lock"() {
     const client = createClient4({ url });
