@@ -262,9 +262,8 @@ test("handshakes on all ports wait for admission control, and a client that has 
   }
   await expect.poll(() => added.mock.calls.length, { timeout: 10_000 }).toBe(5);
   gone.socket.destroy();
-  await expect
-    .poll(facts, { timeout: 10_000 })
-    .toMatchObject({ handshakes: 0, failedHandshakes: 1, handshakesInFlight: 4 });
+  await expect.poll(() => ports.warnings.map(({ fields }) => fields["kind"])).toEqual(["CLOSED"]);
+  expect(facts()).toMatchObject({ handshakes: 0, failedHandshakes: 1, handshakesInFlight: 4 });
   const iterate = () => {
     for (const work of requested.splice(0)) work.runTimeSlice(Number.POSITIVE_INFINITY);
     return facts();

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { encodeCommand, RespReplyParser, type RespValue } from "@sherd/client/protocol";
+import { freePortRange } from "@sherd/testkit";
 import { onTestFinished } from "vitest";
 import { Connections } from "../../core/service/connection/index.ts";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
@@ -8,7 +9,7 @@ import { type ClientAuth, HandshakeQueue, type TlsFiles, TlsIdentity, type TlsPo
 import { TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { startGrpc } from "../grpc/index.ts";
 import { startHttp } from "../http/index.ts";
-import type { Front } from "../listen.ts";
+import type { Front, ListenOptions } from "../listen.ts";
 import { processServerInfo, startResp } from "../resp/index.ts";
 
 export const HOST = "127.0.0.1";
@@ -47,15 +48,15 @@ export class Ports {
   }
 
   async resp(redirect = false): Promise<Front> {
-    return this.#opened(await startResp(this.connections, { host: HOST, port: 0, redirect, tls: this.tls }));
+    return this.#opened(await startResp(this.connections, { ...(await this.#options()), redirect }));
   }
 
   async grpc(): Promise<Front> {
-    return this.#opened(await startGrpc(this.node, { host: HOST, port: 0, tls: this.tls }));
+    return this.#opened(await startGrpc(this.node, await this.#options()));
   }
 
   async http(): Promise<Front> {
-    return this.#opened(await startHttp(this.node, { host: HOST, port: 0, tls: this.tls }));
+    return this.#opened(await startHttp(this.node, await this.#options()));
   }
 
   get warnings(): Line[] {
@@ -65,6 +66,11 @@ export class Ports {
   /** The CA certificate that clients must trust. */
   get ca(): Buffer {
     return readFileSync(this.authority.ca);
+  }
+
+  /** The tests count connections. The port is not the system's choice, which an earlier test's client may still dial. */
+  async #options(): Promise<ListenOptions> {
+    return { host: HOST, port: await freePortRange(1), tls: this.tls };
   }
 
   #opened(front: Front): Front {
