@@ -39,8 +39,7 @@ export async function pythonMissing(): Promise<string | undefined> {
 }
 
 /** Matches pip's output when PyPI is unreachable. Any other failure of pip must fail the test. */
-export const NO_PYPI: RegExp =
-  /No matching distribution|ConnectionError|NewConnectionError|Temporary failure in name resolution/;
+export const NO_PYPI: RegExp = /ConnectionError|Temporary failure in name resolution/;
 
 /** Returns a reason to skip the test if Go is unavailable. */
 export async function goMissing(): Promise<string | undefined> {
