@@ -95,3 +95,11 @@ test("a published command has no path of the host", () => {
     'published --beside OTHER_BUILD --out PATH --loads "web request"',
   );
 });
+
+test("the pauses show both totals, and the five longest under a quorum", () => {
+  const kept = [3, 10, 1, 5, 2, 4].map((seconds) => `fault ${seconds}  kept  ${seconds}.0 s`);
+  const rows = ["fault  quorum  longest", "all  kept  10.0 s", ...kept, "all  lost  20.0 s", "cut  lost  20.0 s"];
+  const page = `${pagesOf({ pauses: `${rows.join("\n")}\n\nMeasured.` }).get("docs/run/performance.md")}`;
+  const shown = [...page.matchAll(/^\| ([\w ]+) \| (?:kept|lost) \|/gm)].map(([, fault]) => fault);
+  expect(shown).toEqual(["all", "all", "fault 10", "fault 5", "fault 4", "fault 3", "fault 2"]);
+});

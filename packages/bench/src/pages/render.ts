@@ -20,13 +20,27 @@ function fillPage(page: string, blocks: Readonly<Record<string, string>>): strin
   );
 }
 
-/** Converts a table whose columns are aligned with spaces. */
-function markdownOf(table: string): string {
-  const [heading = [], ...rows] = table
+type Row = readonly string[];
+
+/** Parses a table whose columns are aligned with spaces. */
+const rowsOf = (table: string): Row[] =>
+  table
     .trimEnd()
     .split("\n")
     .map((line) => line.split(/ {2,}/));
-  return [heading, heading.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+
+const markdownOf = ([heading = [], ...rows]: readonly Row[]): string =>
+  [heading, heading.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+
+const WORST_FAULTS = 5;
+
+/** Keeps the two totals, and the kinds of fault that paused a shard longest although it had a quorum. */
+function pauseSummaryOf([heading = [], ...rows]: readonly Row[]): Row[] {
+  const longestOf = (row: Row): number => Number.parseFloat(`${row.at(-1)}`);
+  const worst = rows
+    .filter(([fault, quorum]) => fault !== "all" && quorum === "kept")
+    .sort((one, other) => longestOf(other) - longestOf(one));
+  return [heading, ...rows.filter(([fault]) => fault === "all"), ...worst.slice(0, WORST_FAULTS)];
 }
 
 /** Returns the content of every file that shows the results, by its path. */
@@ -39,8 +53,8 @@ export function pagesOf(stored: Partial<Stored>): Map<string, string> {
     ...reportBlocksOf(reports),
     ...lostWritesBlocksOf(stored["lost-writes"] ?? {}),
     "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),
-    waits: waits === undefined ? "" : markdownOf(waits),
-    pauses: pauses === undefined ? "" : `${markdownOf(pauses)}\n\n${source}`,
+    waits: waits === undefined ? "" : markdownOf(rowsOf(waits)),
+    pauses: pauses === undefined ? "" : `${markdownOf(pauseSummaryOf(rowsOf(pauses)))}\n\n${source}`,
   };
   const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];
   const pages = new Map(["README.md", "docs/run/performance.md", "docs/inside/benchmarks.md"].map(filled));
