@@ -180,6 +180,21 @@ test("--exact-users does not delete the last user that can log in", async () => 
   expect(await askAt(port, "ACL USERS")).toEqual(["app", "default"]);
 });
 
+test("a standby with the users of `sherd init` keeps the passwords of its operator and its archiver", async () => {
+  const [source, port] = [await followedCluster(1), await newStandby()];
+  source.follow(port);
+  await source.reaches(port);
+  for (const user of ["operator", "backup", "proxy", "app"]) {
+    await source.run(`ACL SETUSER ${user} on >source ~* +@all`);
+    await askAt(port, `ACL SETUSER ${user} on >standby ~* +@all`);
+  }
+  const login = ["--user", "operator", "--password", "standby"];
+  await outputOf(promote(source, port, "--source", urlAt(source.port), "--exact-users", ...login));
+  for (const accepted of ["operator standby", "backup standby", "proxy source", "app source"])
+    expect(await askAt(port, `AUTH ${accepted}`)).toBe("OK");
+  await expect(askAt(port, "AUTH operator source")).rejects.toThrow("WRONGPASS");
+});
+
 test("with --demote, clients that list both sites' sentinels use only the writable site", async () => {
   const [source, port] = [await followedCluster(1, "SET site a"), await newStandby()];
   source.follow(port, "--demote");

@@ -17,3 +17,15 @@ test("the stamp of the target's setup is not among the users that --exact-users 
   const wanted = { users: true, exactUsers: true, settings: false };
   expect((await checkedExtras(target, {} as ClusterMap, wanted)).otherUsers).toEqual(["former"]);
 });
+
+test.for([
+  { source: ["operator", "backup", "proxy", "app"], target: ["operator", "backup", "proxy"], stored: ["proxy", "app"] },
+  { source: ["app"], target: ["sherd:setup", "operator", "backup"], stored: ["app"] },
+  { source: ["operator", "backup"], target: ["operator"], stored: ["operator", "backup"] },
+])("only a target of `sherd init` keeps its operator and its archiver: $target", async ({ source, target, stored }) => {
+  const call = async () => target.map((name) => Buffer.from(name));
+  const store = { topology: { kind: "sherd" }, address: {}, call } as unknown as Store;
+  const map = { users: { list: source.map((name) => ({ name, rules: rulesOf("on") })) } } as unknown as ClusterMap;
+  const { users, otherUsers } = await checkedExtras(store, map, { users: true, exactUsers: true, settings: false });
+  expect([users.map((line) => line.split(" ")[1]), otherUsers]).toEqual([stored, []]);
+});

@@ -3,7 +3,7 @@ import { RespError } from "@sherd/client";
 import { latin1Bytes, utf8 } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
-import { STAMP_USER } from "../../daemon/stamp-user.ts";
+import { isClusterOfInit, SERVICE_USERS, STAMP_USER } from "../../daemon/stamp-user.ts";
 import { bulksOf, type Command, ownUserOf, rulesFor, type Store } from "../data/index.ts";
 import { mustReachAllNodes, parametersIn } from "../restore/parameters.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
@@ -13,6 +13,11 @@ import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts"
 const INVALID_WORD = "sherd-promotion-check";
 /** Redis refuses a rule for a command that it does not have. */
 const SHERD_RULES = / [+-]sherd\.[^\s)]+/g;
+/**
+ * In a cluster of `sherd init`, these users belong to the site, and a promotion leaves them as they are. With the source's
+ * passwords, the target's archiver and its setup folder would be locked out. The proxies move with their applications.
+ */
+const SITE_USERS: readonly string[] = [SERVICE_USERS.operator, SERVICE_USERS.backup];
 
 export interface Wanted {
   readonly users: boolean;
@@ -52,12 +57,10 @@ export async function mustAllowOpening(target: Store, wanted: Wanted, hasHeldTtl
   await callOrThrow(target, "SCAN", "0");
 }
 
-async function usersBesides(target: Store, lines: readonly string[]): Promise<string[]> {
-  const known = new Set(["default", STAMP_USER, ...lines.map((line) => utf8(latin1Bytes(line.split(" ")[1] ?? "")))]);
-  return bulksOf(await callOrThrow(target, "ACL", "USERS"))
-    .map((name) => utf8(name))
-    .filter((name) => !known.has(name));
-}
+const userNamesAt = async (target: Store): Promise<string[]> =>
+  bulksOf(await callOrThrow(target, "ACL", "USERS")).map((name) => utf8(name));
+
+const nameIn = (line: string): string => utf8(latin1Bytes(line.split(" ")[1] ?? ""));
 
 /** Returns an archived map, and throws if it lacks the wanted users. */
 export function withArchivedUsers(map: ClusterMap, wanted: Wanted): ClusterMap {
@@ -70,7 +73,9 @@ export function withArchivedUsers(map: ClusterMap, wanted: Wanted): ClusterMap {
 
 /** Takes the wanted parts from the source's map, and throws unless the target will accept the users. */
 export async function checkedExtras(target: Store, map: ClusterMap, wanted: Wanted): Promise<PromotedExtras> {
-  const stored = wanted.users ? (map.users?.list ?? []) : [];
+  const present = wanted.users ? await userNamesAt(target) : [];
+  const kept = target.topology.kind === "sherd" && isClusterOfInit(present) ? SITE_USERS : [];
+  const stored = wanted.users ? (map.users?.list ?? []).filter(({ name }) => !kept.includes(name)) : [];
   const lines = stored.map(({ name, rules }) =>
     userLine({ name, rules: rulesFor(target, rules.split(" ")).join(" ") }),
   );
@@ -80,7 +85,8 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     const words = [name, "reset", ...rules, INVALID_WORD].map(latin1Bytes);
     await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
   }
-  const otherUsers = wanted.users ? await usersBesides(target, users) : [];
+  const known = new Set(["default", STAMP_USER, ...kept, ...users.map(nameIn)]);
+  const otherUsers = present.filter((name) => !known.has(name));
   const hasEnabledUser = users.some((line) => line.split(" ").includes("on", 2));
   if (wanted.exactUsers && !hasEnabledUser && otherUsers.includes(ownUserOf(target)))
     throw notPromoted(

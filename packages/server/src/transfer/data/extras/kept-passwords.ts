@@ -1,6 +1,6 @@
 /** A backup or an export may be of any age, so its users must not bring back a password that the target has removed. */
 import { latin1Bytes, utf8 } from "../../../core/base/index.ts";
-import { SERVICE_USERS, STAMP_USER } from "../../../daemon/stamp-user.ts";
+import { isClusterOfInit } from "../../../daemon/stamp-user.ts";
 
 const isPassword = (rule: string): boolean => /^[#>]/.test(rule) || rule === "nopass";
 const isSwitch = (rule: string): boolean => rule === "on" || rule === "off";
@@ -21,7 +21,7 @@ export function withKeptPasswords(
   inForce: readonly string[],
 ): { readonly lines: string[]; readonly warnings: string[] } {
   const present = new Map(inForce.map(parsed));
-  const hasSetup = present.has(STAMP_USER) || Object.values(SERVICE_USERS).every((name) => present.has(name));
+  const hasSetup = isClusterOfInit([...present.keys()]);
   const [kept, without]: [string[], string[]] = [[], []];
   const lines = given.map((line) => {
     const [name, rules] = parsed(line);
