@@ -70,7 +70,7 @@ async function search(page: Page, query: string): Promise<void> {
 test("the first result for a name is its definition", async () => {
   const page = await open(site);
   await checkLayout(page, "site-home");
-  await expectText(page.locator("main"), /0 lost, 0 doubled.+of Valkey.s rate.+Limits/s);
+  await expectText(page.locator("main"), /0 lost, 0 doubled.+relative rate.+Limits/s);
   for (const [query, target] of [
     ["JSON.SET", "use/commands.html#row:json-set"],
     ["ft.search", "use/commands.html#row:ft-search"],
