@@ -189,7 +189,8 @@ test("a standby with the users of `sherd init` keeps the passwords of its operat
     await askAt(port, `ACL SETUSER ${user} on >standby ~* +@all`);
   }
   const login = ["--user", "operator", "--password", "standby"];
-  await outputOf(promote(source, port, "--source", urlAt(source.port), "--exact-users", ...login));
+  const output = await outputOf(promote(source, port, "--source", urlAt(source.port), "--exact-users", ...login));
+  expect(output).toMatch(/keep their own passwords .+: operator, backup\n/);
   for (const accepted of ["operator standby", "backup standby", "proxy source", "app source"])
     expect(await askAt(port, `AUTH ${accepted}`)).toBe("OK");
   await expect(askAt(port, "AUTH operator source")).rejects.toThrow("WRONGPASS");

@@ -31,6 +31,8 @@ export interface PromotedExtras {
   readonly users: readonly string[];
   /** The target's users that the source lacks. */
   readonly otherUsers: readonly string[];
+  /** The target's users that stay as they are, whatever the source has. */
+  readonly keptUsers: readonly string[];
   /** The settings in which the target differs. */
   readonly settings: readonly Setting[];
   /** The parameters that the source has stored for all nodes. */
@@ -74,8 +76,8 @@ export function withArchivedUsers(map: ClusterMap, wanted: Wanted): ClusterMap {
 /** Takes the wanted parts from the source's map, and throws unless the target will accept the users. */
 export async function checkedExtras(target: Store, map: ClusterMap, wanted: Wanted): Promise<PromotedExtras> {
   const present = wanted.users ? await userNamesAt(target) : [];
-  const kept = target.topology.kind === "sherd" && isClusterOfInit(present) ? SITE_USERS : [];
-  const stored = wanted.users ? (map.users?.list ?? []).filter(({ name }) => !kept.includes(name)) : [];
+  const keptUsers = target.topology.kind === "sherd" && isClusterOfInit(present) ? SITE_USERS : [];
+  const stored = wanted.users ? (map.users?.list ?? []).filter(({ name }) => !keptUsers.includes(name)) : [];
   const lines = stored.map(({ name, rules }) =>
     userLine({ name, rules: rulesFor(target, rules.split(" ")).join(" ") }),
   );
@@ -85,7 +87,7 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     const words = [name, "reset", ...rules, INVALID_WORD].map(latin1Bytes);
     await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
   }
-  const known = new Set(["default", STAMP_USER, ...kept, ...users.map(nameIn)]);
+  const known = new Set(["default", STAMP_USER, ...keptUsers, ...users.map(nameIn)]);
   const otherUsers = present.filter((name) => !known.has(name));
   const hasEnabledUser = users.some((line) => line.split(" ").includes("on", 2));
   if (wanted.exactUsers && !hasEnabledUser && otherUsers.includes(ownUserOf(target)))
@@ -93,9 +95,9 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
       `The source has no enabled user of its own, so deleting ${ownUserOf(target)} could lock everyone out of ${target.name}.`,
       "Use --users instead of --exact-users.",
     );
-  if (!wanted.settings) return { users, otherUsers, settings: [], parameters: [] };
+  if (!wanted.settings) return { users, otherUsers, keptUsers, settings: [], parameters: [] };
   const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
   const parameters = parametersIn(map.parameters);
   await mustReachAllNodes(target, parameters, "Remove the cause, or leave out --settings.");
-  return { users, otherUsers, settings: differing(map.settings ?? {}, current), parameters };
+  return { users, otherUsers, keptUsers, settings: differing(map.settings ?? {}, current), parameters };
 }

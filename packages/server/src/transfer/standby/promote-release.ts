@@ -56,7 +56,7 @@ async function dropPending(store: Store, monitor: Reporter): Promise<void> {
  */
 export async function storeExtras(
   store: Store,
-  { users, otherUsers, settings, parameters }: PromotedExtras,
+  { users, otherUsers, keptUsers, settings, parameters }: PromotedExtras,
   { wanted, monitor }: { readonly wanted: Wanted; readonly monitor: Reporter },
   open: () => Promise<void>,
 ): Promise<void> {
@@ -73,6 +73,8 @@ export async function storeExtras(
   await storeUsers(store, users, open);
   await remove(deleted.filter((name) => name === ownUserOf(store)));
   if (wanted.users) monitor.notify(describeUsers(users.length) || "The source has no users.\n");
+  if (keptUsers.length > 0)
+    monitor.notify(`these users keep their own passwords and rules at ${store.name}: ${keptUsers.join(", ")}\n`);
   if (deleted.length > 0) monitor.notify(`deleted the users that the source lacks: ${deleted.join(", ")}\n`);
   else if (otherUsers.length > 0)
     monitor.warn(

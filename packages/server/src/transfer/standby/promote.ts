@@ -35,7 +35,7 @@ export const promoteStandby = (job: PromotionJob): Promise<Promoted> =>
 class Promotion {
   readonly #job: PromotionJob;
   readonly #store: Store;
-  #extras: PromotedExtras = { users: [], otherUsers: [], settings: [], parameters: [] };
+  #extras: PromotedExtras = { users: [], otherUsers: [], keptUsers: [], settings: [], parameters: [] };
   #drain: Drain | undefined;
   /** Tells the operator in which state a failure leaves both sides. */
   #state = "This run has not changed which side accepts writes.";
