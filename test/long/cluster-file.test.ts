@@ -31,10 +31,14 @@ test("three machines started by hand, each with its own copy of a file that `she
   const begun = cluster.names.map((name) => cluster.spawn(name, "--cluster", join(cluster.directory, `${name}.json`)));
   await Promise.all(begun.map((process) => process.ready));
 
-  const status = await cluster.status();
+  // Leaders move just after the start, and a node is not ready during its election.
+  const status = await eventually("all nodes to be ready", 60_000, async () => {
+    const current = await cluster.status();
+    return current.nodes.every((node) => node.state === "ready") ? current : undefined;
+  });
   expect(status.ok).toBe(true);
-  expect(status.nodes.map((node) => [node.name, node.addresses.host, node.state])).toEqual(
-    hosts.map((host, at) => [`node-${at + 1}`, host, "ready"]),
+  expect(status.nodes.map((node) => [node.name, node.addresses.host])).toEqual(
+    hosts.map((host, at) => [`node-${at + 1}`, host]),
   );
   const first = cluster.node("node-1");
   const last = cluster.node("node-3");
