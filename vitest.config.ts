@@ -84,7 +84,14 @@ export default defineConfig({
   test: {
     globalSetup: [source("scripts/require-redis.ts")],
     // Tests must never reach the cluster that the developer's shell names.
-    env: { SHERD_URL: "", SHERD_STANDBY_URL: "", SHERD_CLIENT_CA: "", SHERD_CLIENT_CERT: "", SHERD_CLIENT_KEY: "" },
+    env: {
+      SHERD_URL: "",
+      SHERD_STANDBY_URL: "",
+      SHERD_STANDBY_CA: "",
+      SHERD_CLIENT_CA: "",
+      SHERD_CLIENT_CERT: "",
+      SHERD_CLIENT_KEY: "",
+    },
     server: { deps: { external: NATIVE } },
     // In watch mode, vitest does not know which tests import a file that Node has loaded.
     forceRerunTriggers: [...configDefaults.forceRerunTriggers, "**/packages/*/src/**/!(*.test).ts"],

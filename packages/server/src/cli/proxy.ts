@@ -53,6 +53,10 @@ const ownOptions = (): Option[] => [
     `nodes of a standby, to which the proxy moves when it is promoted (default: ${PROXY_VARIABLES.standbyUrl})`,
   ),
   new Option(
+    "--standby-ca <file>",
+    `PEM file with the standby's own CA certificates; the proxy then presents no certificate there (default: ${PROXY_VARIABLES.standbyCa})`,
+  ),
+  new Option(
     "--ordered-pipelines <word>",
     "relax the order of pipelined commands, so that shared connections scale; slot keeps the order of those that share a key or hash tag, and also scales with transactions (default: the cluster's setting)",
   ).choices(ORDER_CHOICES),
@@ -128,6 +132,7 @@ function run({ logFormat, supervised = false, sameCertificate, config, ...flags 
   const inVariables: Partial<Record<keyof ProxySettings, string | undefined>> = {
     url: variableText(URL_VARIABLE),
     standbyUrl: variableText(PROXY_VARIABLES.standbyUrl),
+    standbyCa: variableText(PROXY_VARIABLES.standbyCa),
     httpPassword: (flags.httpListen ?? config) === undefined ? undefined : process.env[PROXY_VARIABLES.httpPassword],
   };
   const isVariable = (name: keyof ProxySettings): boolean =>

@@ -15,7 +15,11 @@ export const UNIT_VARIABLES = ["SHERD_BACKUP_OPTIONS", "SHERD_PROXY_OPTIONS"] as
 export const MACHINE_SECRET_VARIABLE = "SHERD_MACHINE_SECRET";
 
 /** The further variables of `sherd proxy`, which may hold passwords. */
-export const PROXY_VARIABLES = { standbyUrl: "SHERD_STANDBY_URL", httpPassword: "SHERD_HTTP_PASSWORD" } as const;
+export const PROXY_VARIABLES = {
+  standbyUrl: "SHERD_STANDBY_URL",
+  standbyCa: "SHERD_STANDBY_CA",
+  httpPassword: "SHERD_HTTP_PASSWORD",
+} as const;
 
 /** The variables with a client's credentials and certificates. `from` and `to` are the sides of `sherd copy`. */
 export const ACCESS_VARIABLES = {

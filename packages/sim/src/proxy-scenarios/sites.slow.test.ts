@@ -166,6 +166,38 @@ test("after a lost site, clients are closed, and the proxy never returns to it",
   expect(run.proxy.status).toMatchObject({ site: "standby", isReady: false });
 });
 
+test("a standby that the proxy cannot reach is reported, and named as the cause after a handover", () => {
+  const { run, primary, standby } = startSites();
+  const isReported = () => primary.hosts.some((host) => host.connections?.proxies.list().list[0]?.missesOtherSite);
+  run.runFor(3_000);
+  expect(isReported()).toBe(false);
+  for (const host of standby.hosts) host.process!.crash("process");
+  run.runFor(4_000);
+  expect(isReported()).toBe(true);
+  expect(run.log.join("\n")).toContain("would not follow its promotion");
+  primary.direct().ask("SHERD.STANDBY FENCE", "SHERD.STANDBY DEMOTE");
+  run.runFor(1_000);
+  expect(run.proxy.status.problem).toMatch(/handed over, and the other cannot be reached: .*refuses connections/);
+  for (const host of standby.hosts) host.start();
+  run.runFor(8_000);
+  expect([isReported(), run.proxy.status.problem]).toEqual([false, expect.stringContaining("is not promoted yet")]);
+});
+
+test("the proxy logs in again when a promotion has brought its user", () => {
+  const { primary, standby } = startSites();
+  const admin = standby.direct();
+  admin.ask("ACL SETUSER default >other");
+  standby.scenario.runFor(500);
+  const credentials = { user: "proxy", password: "pw" };
+  const run = new ProxyScenario(primary, { standby: { network: standby.network, seeds: standby.seeds, credentials } });
+  run.runFor(1_000);
+  expect(run.log.join("\n")).toContain("refuses the proxy's own user");
+  primary.direct().ask("SHERD.STANDBY FENCE", "SHERD.STANDBY DEMOTE");
+  expect(admin.ask("ACL SETUSER proxy on >pw", "CONFIG SET read-only no")).toEqual(["OK", "OK"]);
+  run.runFor(1_000);
+  expect(run.proxy.status).toMatchObject({ site: "standby", nodesKnown: 3 });
+});
+
 test("a proxy that starts while the primary is down waits for a promotion", () => {
   const { primary, standby, promote } = startSites();
   for (const host of primary.hosts) host.process!.crash("process");

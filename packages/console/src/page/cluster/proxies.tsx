@@ -24,7 +24,8 @@ export function Proxies({ proxies }: Pick<ClusterView, "proxies">) {
           <tr key={id}>
             <th scope="row">{host}</th>
             <td>
-              <Badge tone={isConnected ? "good" : "warning"}>{isConnected ? "connected" : "gone"}</Badge>
+              <Badge tone={isConnected ? "good" : "warning"}>{isConnected ? "connected" : "gone"}</Badge>{" "}
+              {isConnected && counts.missesOtherSite && <Badge tone="warning">cannot reach the other site</Badge>}
             </td>
             <td class="mono">{address}</td>
             <td class="mono">{listen}</td>

@@ -46,3 +46,13 @@ test("of a fleet, the text shows those that matter and the totals", () => {
     "A node has omitted 7 more, because its list is full.",
   ]);
 });
+
+test("connected proxies that cannot reach the other site cause one warning", () => {
+  const missing = (host: string, isConnected = true) => proxy(host, { missesOtherSite: true, isConnected });
+  const warningsOf = (...list: KnownProxy[]) =>
+    proxyLines(summarizeProxies([{ list, omitted: 0 }])).filter((line) => line.startsWith("WARNING"));
+  expect(warningsOf(proxy("a"), missing("b", false))).toEqual([]);
+  expect(warningsOf(proxy("a"), missing("b"), missing("c"))).toEqual([
+    expect.stringContaining("The proxy on b and 1 more cannot reach the other site"),
+  ]);
+});

@@ -36,6 +36,16 @@ function totalOf({ list, totals, versions }: ProxySummary): string {
   return `These are ${PROXIES_SHOWN_MAX} of ${formatNumber(list.length)} proxies; --json has all. ${connected}${details}.`;
 }
 
+function otherSiteWarning(list: readonly KnownProxy[]): string[] {
+  const missing = list.filter(({ isConnected, missesOtherSite }) => isConnected && missesOtherSite);
+  const [first] = missing;
+  if (first === undefined) return [];
+  const others = missing.length === 1 ? "" : ` and ${formatNumber(missing.length - 1)} more`;
+  return [
+    `WARNING: The proxy on ${reportText(first.host)}${others} cannot reach the other site, and would not follow its promotion. A proxy's log has the cause (docs/guide/standby.md#the-proxies).`,
+  ];
+}
+
 /** Returns the table of proxies and an empty line, or nothing if there is no proxy. */
 export function proxyLines(proxies: ProxySummary | undefined): string[] {
   if (proxies === undefined) return [];
@@ -49,6 +59,7 @@ export function proxyLines(proxies: ProxySummary | undefined): string[] {
     ...(omitted > 0 ? [`A node has omitted ${formatNumber(omitted)} more, because its list is full.`] : []),
     ...(isComplete ? [] : ["Proxies may be missing, because a node has not replied."]),
     ...(totals.timedOut > 0 ? [TIMEOUT_ADVICE] : []),
+    ...otherSiteWarning(list),
     "",
   ];
 }

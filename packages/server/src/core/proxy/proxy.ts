@@ -48,8 +48,8 @@ export class RedisProxy {
     this.#advice = new OrderAdvice(env, counts);
     this.#socketsMax = options.socketsMax ?? Number.POSITIVE_INFINITY;
     const log = new RateLimitedLog(env);
-    const report = reporterOf(env, options.identity, counts, this.#clients);
-    const sites = new Sites(env, options, counts, { report, onChange: (change) => this.#onChange(change) });
+    const report = reporterOf(env, options.identity, counts, this.#clients, () => sites.missesOtherSite);
+    const sites: Sites = new Sites(env, options, counts, { report, onChange: (change) => this.#onChange(change) });
     this.#shared = {
       env,
       counts,

@@ -7,6 +7,7 @@ export function reporterOf(
   { id, host, listen, version, caSha256 }: ProxyOptions["identity"],
   counts: ProxyCounts,
   clients: { readonly size: number },
+  missesOtherSite: () => boolean,
 ): () => string {
   const startedMs = env.monotonicMs();
   const identity = { id, host: reportText(host), listen: reportText(listen), version };
@@ -19,6 +20,7 @@ export function reporterOf(
       timedOut: counts.timedOut,
       timedOutAgoMs: counts.timedOut === 0 ? undefined : Math.round(nowMs - counts.lastTimedOutMs),
       caSha256: caSha256?.(),
+      ...(missesOtherSite() && { missesOtherSite: true }),
     };
     return JSON.stringify(report);
   };

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { PROXY_LIMITS } from "../../core/proxy/index.ts";
 import { TestAuthority } from "../../platform/tls/testing/authority.ts";
@@ -74,6 +75,7 @@ test.each([
   [{ socketMode: 0o660 }, "socketMode has no effect without a Unix socket"],
   [{ socketMode: 660, listen: "/run/a" }, "socketMode must be an integer from 0 to 511"],
   [{ httpPassword: "secret" }, "httpPassword has no effect without httpListen"],
+  [{ standbyCa: "a.pem" }, "standbyCa has no effect without standbyUrl"],
   [{ maxClient: 1 }, "maxClient is not an option of the proxy; did you mean maxClients?"],
   [{ password: ["secret"] }, "password must be a string"],
 ])("%j is refused, without showing the password", async (given, expected) => {
@@ -83,6 +85,17 @@ test.each([
     code: "SHERD_CONFIG_INVALID",
     message: expect.not.stringContaining("secret") as string,
   });
+});
+
+test("a standby with its own CA is verified with that, and gets no certificate", async () => {
+  const { cert, key, ca } = await (await TestAuthority.create()).issue("proxy");
+  const { ca: standbyCa } = await (await TestAuthority.create()).issue("other");
+  const given = { cert, key, ca, standbyUrl: "redis://db4" };
+  const shared = await configOf(given);
+  expect(shared.standby?.tls).toBe(shared.site.tls);
+  const { site, standby } = await configOf({ ...given, standbyCa });
+  expect({ ...site.tls }).toEqual({ ...shared.site.tls });
+  expect({ ...standby?.tls }).toEqual({ ca: readFileSync(standbyCa) });
 });
 
 test("an address beyond loopback is exposed, unless clients need a certificate or the network is trusted", async () => {

@@ -66,7 +66,7 @@ const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INV
 /** Throws SHERD_CONFIG_INVALID or SHERD_TLS_CERTIFICATE. */
 export async function proxyConfigOf(settings: ProxySettings, context: ConfigContext): Promise<ProxyConfig> {
   const { label, inherited = [] } = context;
-  const { standbyUrl, bufferMib, maxPauseSeconds } = settings;
+  const { bufferMib, maxPauseSeconds } = settings;
   const listen = await Promise.all(
     ownAddresses(settings, context).map(async (one) => ("port" in one ? await localPortOf(one, context) : one)),
   );
@@ -83,8 +83,7 @@ export async function proxyConfigOf(settings: ProxySettings, context: ConfigCont
   let files: ClientTls | undefined;
   const tlsFiles = (): ClientTls => (files ??= readClientTls(settings, context.warn));
   const site = siteOf(settings.url, label("url"), settings, context, tlsFiles);
-  const standby =
-    standbyUrl === undefined ? undefined : siteOf(standbyUrl, label("standbyUrl"), settings, context, tlsFiles);
+  const standby = standbyOf(settings, context, tlsFiles);
   const listenOption = inherited.length === 0 ? label("listen") : SOCKET_UNIT_OPTIONS.listen;
   checkNoLoop(ports, site, label("url"), listenOption);
   if (standby !== undefined) checkNoLoop(ports, standby, label("standbyUrl"), listenOption);
@@ -131,10 +130,20 @@ function checkUnused(settings: ProxySettings, ports: number, paths: number, labe
   const refuse = (name: ProxySettingName, without: string): void => {
     if (settings[name] !== undefined) throw invalid(`${label(name)} has no effect without ${without}.`);
   };
+  if (settings.standbyUrl === undefined) refuse("standbyCa", label("standbyUrl"));
   if (paths === 0) refuse("socketMode", `a Unix socket in ${label("listen")}`);
   if (settings.httpListen !== undefined) return;
   refuse("httpPassword", label("httpListen"));
   if (ports === 0) refuse("tlsCert", "a TCP port, because Unix sockets do not use TLS");
+}
+
+/** Nodes that have a CA of their own would refuse the proxy's certificate, even where they demand none. */
+function standbyOf(settings: ProxySettings, context: ConfigContext, tlsFiles: () => ClientTls): SiteConfig | undefined {
+  const { standbyUrl, standbyCa: ca } = settings;
+  if (standbyUrl === undefined) return undefined;
+  const source = context.label("standbyUrl");
+  if (ca === undefined) return siteOf(standbyUrl, source, settings, context, tlsFiles);
+  return siteOf(standbyUrl, source, { ...settings, ca }, context, () => readClientTls({ ca }, context.warn));
 }
 
 function siteOf(

@@ -9,6 +9,8 @@ export interface ProxySettings {
   readonly url: string;
   /** The nodes of a standby, to which the proxy moves when it is promoted. */
   readonly standbyUrl?: string;
+  /** The PEM file with the standby's own CA certificates. `ca`, `cert` and `key` then apply only to the nodes of `url`. */
+  readonly standbyCa?: string;
   /** The credentials for the proxy's own probes, instead of those in the URLs. Clients always log in as themselves. */
   readonly user?: string;
   readonly password?: string;
@@ -95,6 +97,7 @@ const choice = (choices: readonly string[]): Rule => ({
 const RULES: Readonly<Record<ProxySettingName, Rule>> = {
   url: TEXT,
   standbyUrl: TEXT,
+  standbyCa: TEXT,
   user: TEXT,
   password: TEXT,
   tls: SWITCH,

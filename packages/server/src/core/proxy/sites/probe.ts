@@ -147,7 +147,7 @@ export class Probe implements LinkHandler {
   onClose(reason: keyof typeof CLOSE_TEXTS): void {
     const advice =
       reason === "ended" && this.view === undefined
-        ? " without a reply; check that both sides use TLS, or neither"
+        ? " without a reply; check that both sides use TLS, or neither, and that the node trusts the proxy's certificate"
         : "";
     this.#fail(CLOSE_TEXTS[reason] + advice);
   }

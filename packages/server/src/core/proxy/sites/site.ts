@@ -49,6 +49,8 @@ export class Site implements ChoiceOwner, PeerOwner {
   /** The sorted addresses of the latest map, and those of the leaders by shard. */
   #nodes: readonly string[] = [];
   #leaders: ReadonlyMap<number, string | undefined> = new Map();
+  readonly #configuredLogin: Uint8Array | undefined;
+  /** The configured login, unless the site has refused it. */
   #ownLogin: Uint8Array | undefined;
   #clientLogin: Uint8Array | undefined;
   #closer: SideRequest | undefined;
@@ -64,7 +66,8 @@ export class Site implements ChoiceOwner, PeerOwner {
     this.#log = new RateLimitedLog(env);
     this.#listener = listener;
     this.#acknowledgements = new Acknowledgements(network);
-    this.#ownLogin = credentials && encodeCommand(["AUTH", credentials.user ?? "default", credentials.password]);
+    this.#configuredLogin = credentials && encodeCommand(["AUTH", credentials.user ?? "default", credentials.password]);
+    this.#ownLogin = this.#configuredLogin;
   }
 
   get nodesKnown(): number {
@@ -225,6 +228,8 @@ export class Site implements ChoiceOwner, PeerOwner {
   }
 
   #adopt(view: NodeView): void {
+    // A standby gets the users of its source only with its promotion.
+    if (this.view?.isStandby === true && !view.isStandby) this.#ownLogin = this.#configuredLogin;
     this.view = view;
     if (view.topology === undefined) return;
     this.knownVersion = view.mapVersion;

@@ -52,6 +52,8 @@ export class Sites implements SiteListener {
   /** The other site has been seen as a standby since the proxy last used it, so becoming writable is a promotion. */
   #hasOtherBeenPassive = false;
   #hasSwitched = false;
+  /** For how long no node of the other site has answered. */
+  #otherSilentMs = 0;
   /** For how long the other site has been promoted while this one is read-only but not demoted. */
   #switchingMs = 0;
   /** The node that has last been chosen for a hedged request. */
@@ -78,6 +80,11 @@ export class Sites implements SiteListener {
   /** READONLY may mean that a switch of sites has begun, so writes are held. */
   get hasStandby(): boolean {
     return this.all.length > 1;
+  }
+
+  /** The proxy would not notice a promotion. */
+  get missesOtherSite(): boolean {
+    return this.#otherSilentMs > 2 * PATIENCE_MS;
   }
 
   /** The node for a request that may use any. */
@@ -138,10 +145,10 @@ export class Sites implements SiteListener {
       return "both sites are writable, so the proxy serves neither; make the outdated one a standby, or remove its URL";
     if (active === undefined)
       return `no site is known to be the primary (${all.map((site) => `${site.name}: ${site.problem ?? "it is not promoted"}`).join("; ")})`;
-    return (
-      active.problem ??
-      (this.target === undefined ? "the site has handed over, and the other is not promoted yet" : undefined)
-    );
+    if (active.problem !== undefined || this.target !== undefined) return active.problem;
+    const other = this.#other;
+    const state = other?.isReachable === false ? `cannot be reached: ${other.problem}` : "is not promoted yet";
+    return `the site has handed over, and the other ${state}`;
   }
 
   tick(elapsedMs: number, pauseMsMax: number): void {
@@ -156,6 +163,15 @@ export class Sites implements SiteListener {
     this.downSinceMs = isServing ? Number.POSITIVE_INFINITY : Math.min(this.downSinceMs, nowMs);
     if (nowMs - this.downSinceMs > 2 * PATIENCE_MS)
       this.#log.log(nowMs, "warn", "down", `clients are waiting, because ${this.problem}`, {});
+    this.#watchOtherSite(elapsedMs, nowMs);
+  }
+
+  #watchOtherSite(elapsedMs: number, nowMs: number): void {
+    const other = this.#other;
+    this.#otherSilentMs = other?.isReachable === false ? this.#otherSilentMs + elapsedMs : 0;
+    if (other === undefined || !this.missesOtherSite) return;
+    const message = `the proxy cannot reach the other site, and would not follow its promotion: ${other.problem}`;
+    this.#log.log(nowMs, "warn", "other", message, { site: other.name });
   }
 
   // --- Events of the sites

@@ -61,6 +61,7 @@ function parseReport(bytes: Uint8Array): ProxyReport | undefined {
     timedOut,
     timedOutAgoMs,
     ...(typeof caSha256 === "string" && { caSha256: reportText(caSha256) }),
+    ...(fields?.missesOtherSite === true && { missesOtherSite: true }),
   };
 }
 

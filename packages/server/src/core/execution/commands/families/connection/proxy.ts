@@ -60,6 +60,8 @@ export interface ProxyReport {
   readonly timedOutAgoMs?: number | undefined;
   /** The SHA-256 of the CA file with which it verifies the nodes. */
   readonly caSha256?: string | undefined;
+  /** It has a standby's URL, but reaches no node of the site that it does not use. */
+  readonly missesOtherSite?: true;
 }
 
 const REPORT_CHARACTERS_MAX = 64;
