@@ -25,7 +25,7 @@ test("the copy to a replaced node keeps to its limit, and shows its progress unt
   cluster.spawn("node-3");
   const wait = new SherdProcess(["wait", "--ready", ...flags]);
   onTestFinished(async () => void (await wait.signal("SIGKILL")));
-  const line = /Copy of shard 1 from (node-\d) to node-3: [\d.]+ MiB of about 2\d MiB at \d+ KiB\/s, \d+ \w+ left/;
+  const line = /Copy of shard 1 from (node-\d) to node-3: [\d.]+ MiB of about 2\d MiB at \d+ KiB\/s, (\d+[ms] )+left/;
   await expect.poll(() => wait.output, PATIENT).toMatch(line);
   // The cluster map and the coordinator do not wait for the shard.
   await expect.poll(async () => (await cluster.status()).copies.map(({ name }) => name), PATIENT).toEqual(["shard 1"]);
