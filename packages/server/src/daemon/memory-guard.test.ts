@@ -26,3 +26,18 @@ test("memory that is in use causes ever fewer collections", () => {
   expect(run(380, 0).reclaims).toBe(2);
   expect(run(100, 1).reclaims).toBe(0);
 });
+
+test.for([
+  [500, 10],
+  [3_500, 200],
+] as const)("with %i MiB of a budget of 4 GiB in use, RSS is read %i times a second", ([residentMib, expected]) => {
+  let reads = 0;
+  const residentBytes = (): number => {
+    reads += 1;
+    return residentMib * 2 ** 20;
+  };
+  const guard = new MemoryGuard(2 ** 32, { reclaim: () => {} }, residentBytes);
+  reads = 0;
+  for (let ms = 0; ms < 1_000; ms += 5) guard.check(ms);
+  expect(reads).toBe(expected);
+});

@@ -5,6 +5,9 @@ type Reclaimer = Pick<ThreadHeap, "reclaim">;
 
 /** Reading RSS takes a system call, so it is done at most this often. */
 const CHECK_MS = 4;
+/** That costs a busy node a few percent of its time, so it is rarer while RSS is too far below the budget to reach it soon. */
+const FAR_CHECK_MS = 100;
+const FAR_BYTES: number = 1_024 * MIB;
 /** The least room that is kept below the budget. One iteration can make several copies of a value of 8 MiB. */
 const ROOM_BYTES_MIN: number = 48 * MIB;
 const ROOM_BYTES_MAX: number = 96 * MIB;
@@ -43,9 +46,9 @@ export class MemoryGuard {
   /** Returns true if it has freed garbage, and the memory in use still reaches into the room. */
   check(nowMs: number): boolean {
     const elapsedMs = nowMs - this.#checkedMs;
-    if (elapsedMs < CHECK_MS) return false;
-    this.#checkedMs = nowMs;
     const total = this.#totalBytes;
+    if (elapsedMs < (total - this.#lastBytes > FAR_BYTES ? FAR_CHECK_MS : CHECK_MS)) return false;
+    this.#checkedMs = nowMs;
     const bytes = this.#residentBytes();
     this.#jumpBytes = Math.max(bytes - this.#lastBytes, this.#jumpBytes * Math.exp(-elapsedMs / JUMP_MEMORY_MS));
     this.#lastBytes = bytes;
